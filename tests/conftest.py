@@ -269,11 +269,11 @@ def subscribe(cluster: Cluster, context: Context, client: PlainClient) -> Iterat
 
 
 @pytest.fixture
-def call(capsys):
+def run_cli(capsys):
     """Runs a command in this process, which is faster than a new interpreter."""
     from coreto.cli import main
 
-    def call(*words):
+    def run_cli(*words):
         try:
             status = main([*map(str, words), "--lang", "en"])
         except SystemExit as end:
@@ -281,13 +281,13 @@ def call(capsys):
         printed = capsys.readouterr()
         return subprocess.CompletedProcess(words, status, printed.out, printed.err)
 
-    return call
+    return run_cli
 
 
 _numbers = itertools.count(1)
 
 
 @pytest.fixture
-def fresh() -> Callable[[str], str]:
+def unique_name() -> Callable[[str], str]:
     """Creates names that no other test uses."""
     return lambda prefix: f"{prefix}-{next(_numbers)}"

@@ -10,7 +10,7 @@ from coreto.faults.roles import Kill, Restart
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.net.sockets import make_context
 from scripts.measuring.flood import prepare
-from tests.faults.village import Roster
+from tests.faults.crashable_cluster import Roster
 from tests.support.cluster import Cluster
 from tests.support.plain import Context
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from coreto.net.sockets import make_context
 from scripts.measuring.flood import prepare
-from tests.faults.village import CrashableCluster, Roster, end_in_order_when_told
+from tests.faults.crashable_cluster import CrashableCluster, Roster, end_in_order_when_told
 from tests.support.plain import Context
 from tests.support.waiting import wait_until
 
@@ -20,7 +20,7 @@ NEAR = 100
 
 
 @contextmanager
-def a_village(servers: int, log: Sequence[str] = ()) -> Iterator[tuple[CrashableCluster, Context]]:
+def crashable_cluster(servers: int, log: Sequence[str] = ()) -> Iterator[tuple[CrashableCluster, Context]]:
     """Run all roles as processes, with a user and a channel for the load, in a temporary folder; `log`: see
     `LogStream.open`."""
     end_in_order_when_told()
@@ -28,29 +28,29 @@ def a_village(servers: int, log: Sequence[str] = ()) -> Iterator[tuple[Crashable
     try:
         with (
             tempfile.TemporaryDirectory(prefix="coreto-figures-") as folder,
-            CrashableCluster(Path(folder), context, servers, log) as village,
+            CrashableCluster(Path(folder), context, servers, log) as cluster,
         ):
-            prepare(context, village.broker)
-            yield village, context
+            prepare(context, cluster.broker)
+            yield cluster, context
     finally:
         context.destroy(linger=0)
 
 
-def agreed(village: Roster, within: int = 0) -> bool:
+def agreed(cluster: Roster, within: int = 0) -> bool:
     """Whether all servers follow one coordinator, and their log positions differ by at most `within`."""
-    statuses = village.statuses()
+    statuses = cluster.statuses()
     views = statuses.values()
     coordinators = {view["coordinator"] for view in views}
-    if len(statuses) < len(village.addresses) or len(coordinators) > 1 or "" in coordinators:
+    if len(statuses) < len(cluster.addresses) or len(coordinators) > 1 or "" in coordinators:
         return False
     spread: int = max(view["last"] for view in views) - min(view["applied"] for view in views)
     return spread <= within
 
 
-def wait_for_coordinator(village: Roster) -> str:
+def wait_for_coordinator(cluster: Roster) -> str:
     """Wait until all servers keep up with one coordinator; return its name."""
-    wait_until(lambda: agreed(village, NEAR), "all servers keep up with one coordinator", AGREE_SECONDS)
-    return village.coordinator()
+    wait_until(lambda: agreed(cluster, NEAR), "all servers keep up with one coordinator", AGREE_SECONDS)
+    return cluster.coordinator()
 
 
 def measured(act: Callable[[], object]) -> float:

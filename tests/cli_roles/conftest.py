@@ -9,9 +9,9 @@ from tests.support.waiting import wait_until
 
 
 @pytest.fixture(scope="module")
-def village(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessCluster]:
+def process_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessCluster]:
     """Nine processes of one cluster, with a bot; each must stop normally."""
-    with ProcessCluster(tmp_path_factory.mktemp("village"), has_views=True) as made:
+    with ProcessCluster(tmp_path_factory.mktemp("process_cluster"), has_views=True) as made:
         wait_until(made.coordinator, "a coordinator", 60.0)
         made.start("bot", "bot", "--broker", made.frontend, "--rate", "2")
         yield made

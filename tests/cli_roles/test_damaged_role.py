@@ -12,12 +12,12 @@ SECRET = "a message with a bit to flip"
 PATIENCE = 60.0
 
 
-def write_secret(village, context):
-    with PlainClient(context, village.frontend, PATIENCE) as client:
+def write_secret(process_cluster, context):
+    with PlainClient(context, process_cluster.frontend, PATIENCE) as client:
         client.write("login", user="ana")
         client.write("channel", channel="geral")
         client.write("publish", user="ana", channel="geral", message=SECRET)
-    wait_applied((address(village.roles[name]) for name in village.servers), PATIENCE)
+    wait_applied((address(process_cluster.roles[name]) for name in process_cluster.servers), PATIENCE)
 
 
 def damage(folder):
@@ -38,16 +38,20 @@ def address(role):
 @pytest.mark.parametrize("moved", ["a", pytest.param("abc", marks=pytest.mark.nightly("CI moves one server"))])
 def test_server_repairs_its_damaged_log_if_server_addresses_have_changed(tmp_path, context, moved):
     """No server knows an address beforehand: the genesis has none, and every start uses a different port."""
-    with ProcessCluster(tmp_path) as village:
+    with ProcessCluster(tmp_path) as process_cluster:
         wait_until(
-            lambda: all("is listening on" in village.roles[name].errors() for name in "abc"), "they listen", PATIENCE
+            lambda: all("is listening on" in process_cluster.roles[name].errors() for name in "abc"),
+            "they listen",
+            PATIENCE,
         )
-        write_secret(village, context)
+        write_secret(process_cluster, context)
         for name in moved:
-            assert village.roles[name].end() == 0
+            assert process_cluster.roles[name].end() == 0
         damage(tmp_path / "a")
         for name in moved:
-            village.start_server(name, "--genesis", "3", "--lang", "en")
-        wait_until(lambda: "a's log is complete again." in village.roles["a"].errors(), "it is mended", PATIENCE)
-        with PlainClient(context, address(village.roles["a"]), PATIENCE) as client:
+            process_cluster.start_server(name, "--genesis", "3", "--lang", "en")
+        wait_until(
+            lambda: "a's log is complete again." in process_cluster.roles["a"].errors(), "it is mended", PATIENCE
+        )
+        with PlainClient(context, address(process_cluster.roles["a"]), PATIENCE) as client:
             wait_until(lambda: texts(client) == [SECRET], "it has everything again", PATIENCE)

@@ -16,9 +16,9 @@ PATIENCE = 60.0
 
 
 def test_new_server_with_the_name_of_a_running_voter_is_refused_before_it_has_data(tmp_path):
-    with ProcessCluster(tmp_path) as village:
-        wait_until(village.coordinator, "a coordinator", PATIENCE)
-        later = village.start_server(village.coordinator(), "--lang", "en", place="later")
+    with ProcessCluster(tmp_path) as process_cluster:
+        wait_until(process_cluster.coordinator, "a coordinator", PATIENCE)
+        later = process_cluster.start_server(process_cluster.coordinator(), "--lang", "en", place="later")
         assert later.process.wait(PATIENCE) == 1
         assert "is already running in this cluster" in later.errors()
         assert "is listening on" not in later.errors()
@@ -28,14 +28,17 @@ def test_new_server_with_the_name_of_a_running_voter_is_refused_before_it_has_da
 @pytest.mark.nightly("waits for a stalled voter; CI refuses the name of a running one")
 @not_on_windows("Windows cannot suspend a process with a signal")
 def test_new_server_with_the_name_of_a_voter_that_was_stalled_at_its_start_stops(tmp_path, context):
-    with ProcessCluster(tmp_path) as village, PlainClient(context, village.reference, PATIENCE) as reference:
-        wait_until(village.coordinator, "a coordinator", PATIENCE)
-        coordinator = village.coordinator()
-        taken, other, *_rest = (name for name in village.servers if name != coordinator)
-        suspend(village.roles[taken].process)
-        later = village.start_server(taken, "--lang", "en", place="later")
+    with (
+        ProcessCluster(tmp_path) as process_cluster,
+        PlainClient(context, process_cluster.reference, PATIENCE) as reference,
+    ):
+        wait_until(process_cluster.coordinator, "a coordinator", PATIENCE)
+        coordinator = process_cluster.coordinator()
+        taken, other, *_rest = (name for name in process_cluster.servers if name != coordinator)
+        suspend(process_cluster.roles[taken].process)
+        later = process_cluster.start_server(taken, "--lang", "en", place="later")
         later.wait_said("is listening on")
-        village.roles[taken].process.send_signal(signal.SIGCONT)
+        process_cluster.roles[taken].process.send_signal(signal.SIGCONT)
         where = later.errors().split("is listening on ")[1].split(".\n")[0]
 
         def is_gone():
@@ -46,7 +49,7 @@ def test_new_server_with_the_name_of_a_voter_that_was_stalled_at_its_start_stops
         wait_until(is_gone, "the newcomer has ended", PATIENCE)
         assert later.process.returncode == 1
         assert f"A server called '{taken}' is already running in this cluster" in later.errors()
-        village.roles[other].close()
-        with PlainClient(context, village.frontend, PATIENCE) as client:
+        process_cluster.roles[other].close()
+        with PlainClient(context, process_cluster.frontend, PATIENCE) as client:
             client.write("login", user="ana")
-        assert village.roles[taken].process.poll() is None
+        assert process_cluster.roles[taken].process.poll() is None

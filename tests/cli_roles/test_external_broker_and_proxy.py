@@ -131,29 +131,30 @@ def test_a_cluster_of_one_needs_no_reference(tmp_path, connect):
 @pytest.mark.nightly("three processes; CI has one server with an external reference")
 def test_three_of_our_servers_form_a_cluster_with_an_external_reference(tmp_path, context):
     reference = free_address()
-    with ForeignReference(reference), ProcessCluster(tmp_path, ()) as village:
+    with ForeignReference(reference), ProcessCluster(tmp_path, ()) as process_cluster:
         for name in ("a", "b", "c"):
-            village.start_server(name, "--genesis", "3", "--reference", reference)
-        with PlainClient(context, village.frontend) as client:
+            process_cluster.start_server(name, "--genesis", "3", "--reference", reference)
+        with PlainClient(context, process_cluster.frontend) as client:
             wait_until(lambda: can_log_in(client), "a login", START_SECONDS)
-            village.roles["a"].end()
-            village.start_server("a", "--reference", reference)
+            process_cluster.roles["a"].end()
+            process_cluster.start_server("a", "--reference", reference)
             wait_until(lambda: client.ask("status").get("server") == "a", "it is back, without its address on a list")
         told = run("members", "--reference", reference)
         assert (told.returncode, len(told.stderr.splitlines())) == (1, 1)
         assert "address" in told.stderr
-        for role in village.roles.values():
+        for role in process_cluster.roles.values():
             assert "Traceback" not in role.errors()
 
 
 @pytest.mark.nightly("CI has one server behind an external broker")
 def test_two_of_our_servers_form_a_cluster_behind_an_external_broker(tmp_path, context):
     clients, servers = free_address(), free_address()
-    with BareProxy((zmq.ROUTER, clients), (zmq.DEALER, servers)), ProcessCluster(tmp_path, ()) as village:
+    with BareProxy((zmq.ROUTER, clients), (zmq.DEALER, servers)), ProcessCluster(tmp_path, ()) as process_cluster:
         for name in ("a", "b"):
-            village.start(
-                name, "server", "--name", name, "--broker-rep", servers, "--proxy", village.xsub, "--genesis", "2",
-                "--proxy-sub", village.xpub, "--reference", village.reference, "--data", tmp_path / name,
+            process_cluster.start(
+                name, "server", "--name", name, "--broker-rep", servers, "--proxy", process_cluster.xsub,
+                "--genesis", "2", "--proxy-sub", process_cluster.xpub, "--reference", process_cluster.reference,
+                "--data", tmp_path / name,
             )  # fmt: skip
         with PlainClient(context, clients) as client:
             wait_until(lambda: can_log_in(client), "a login", START_SECONDS)

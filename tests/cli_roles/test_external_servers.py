@@ -25,24 +25,24 @@ THEIRS = ("f1", "f2")
 def mixed(tmp_path_factory):
     """Two of our servers and two foreign ones that the reference knows."""
     with ExitStack() as stack:
-        village = stack.enter_context(ProcessCluster(tmp_path_factory.mktemp("mixed"), OURS))
+        process_cluster = stack.enter_context(ProcessCluster(tmp_path_factory.mktemp("mixed"), OURS))
         backend = free_address()
-        wait_until(lambda: {row["name"] for row in village.listed()} == set(OURS), "our servers on the list")
+        wait_until(lambda: {row["name"] for row in process_cluster.listed()} == set(OURS), "our servers on the list")
         theirs = [
-            stack.enter_context(ForeignServer(name, backend, village.reference, address=address))
+            stack.enter_context(ForeignServer(name, backend, process_cluster.reference, address=address))
             for name, address in zip(THEIRS, (free_address(), ""), strict=True)
         ]
         wait_until(lambda: all(server.heartbeats for server in theirs), "heartbeats of the foreign servers")
-        wait_until(village.coordinator, "a coordinator", 30.0)
-        yield village, theirs, backend
-        for role in reversed(village.roles.values()):
+        wait_until(process_cluster.coordinator, "a coordinator", 30.0)
+        yield process_cluster, theirs, backend
+        for role in reversed(process_cluster.roles.values()):
             assert role.end() == 0, role.errors()
             assert "Traceback" not in role.errors()
 
 
-def status_of(village, name):
+def status_of(process_cluster, name):
     """What one of our servers says of itself."""
-    finished = village.admin("show", name, "--json")
+    finished = process_cluster.admin("show", name, "--json")
     assert finished.returncode == 0, finished
     return json.loads(finished.stdout)
 
@@ -55,42 +55,42 @@ def ask_all(client, user, channel):
     return client.ask("users")["users"]
 
 
-def restart_broker(village, *flags):
+def restart_broker(process_cluster, *flags):
     """Start the broker anew with other flags, on the same port for clients."""
-    assert village.roles["broker"].end() == 0
-    broker = village.start("broker", "broker", "--frontend", village.frontend, *flags)
+    assert process_cluster.roles["broker"].end() == 0
+    broker = process_cluster.start("broker", "broker", "--frontend", process_cluster.frontend, *flags)
     broker.wait_said("is listening on")
 
 
 def test_external_servers_are_listed_with_a_rank_but_do_not_vote(mixed):
-    village, theirs, _backend = mixed
-    rows = {row["name"]: row for row in village.listed()}
+    process_cluster, theirs, _backend = mixed
+    rows = {row["name"]: row for row in process_cluster.listed()}
     assert set(rows) == {*OURS, *THEIRS}
     assert sorted(row["rank"] for row in rows.values()) == [1, 2, 3, 4]
     assert [rows[server.name]["rank"] for server in theirs] == [server.rank for server in theirs]
     assert not any(rows[name]["coordinator"] for name in THEIRS), "the highest ranks, and yet no authority"
-    top = status_of(village, village.coordinator())
+    top = status_of(process_cluster, process_cluster.coordinator())
     assert sorted(top["voters"]) == sorted(OURS)
     assert not set(THEIRS) & set(top.get("learners", []))
 
 
 def test_external_server_stays_listed_while_it_sends_heartbeats(mixed):
-    village, (silent, other), _backend = mixed
-    before = village.coordinator()
+    process_cluster, (silent, other), _backend = mixed
+    before = process_cluster.coordinator()
     silent.beats.clear()
     try:
-        wait_until(lambda: silent.name not in {row["name"] for row in village.listed()}, "it is off the list")
-        assert {row["name"] for row in village.listed()} == {*OURS, other.name}
+        wait_until(lambda: silent.name not in {row["name"] for row in process_cluster.listed()}, "it is off the list")
+        assert {row["name"] for row in process_cluster.listed()} == {*OURS, other.name}
     finally:
         silent.beats.set()
-    wait_until(lambda: silent.name in {row["name"] for row in village.listed()}, "it is back")
-    assert next(row["rank"] for row in village.listed() if row["name"] == silent.name) == silent.rank
-    assert village.coordinator() == before
+    wait_until(lambda: silent.name in {row["name"] for row in process_cluster.listed()}, "it is back")
+    assert next(row["rank"] for row in process_cluster.listed() if row["name"] == silent.name) == silent.rank
+    assert process_cluster.coordinator() == before
 
 
 def test_clock_of_an_external_server_can_be_read_only_if_its_address_is_known(mixed):
-    village, (reached, hidden), _backend = mixed
-    finished = village.admin("poll-clock", "--json")
+    process_cluster, (reached, hidden), _backend = mixed
+    finished = process_cluster.admin("poll-clock", "--json")
     clocks = {row["name"]: row for row in json.loads(finished.stdout)["clocks"]}
     assert set(clocks) == {*OURS, *THEIRS}
     assert abs(clocks[reached.name]["offset"] - FOREIGN_OFFSET) < FOREIGN_OFFSET / 2
@@ -101,18 +101,18 @@ def test_clock_of_an_external_server_can_be_read_only_if_its_address_is_known(mi
 
 
 def test_only_our_servers_answer_clients_by_default(mixed, connect):
-    village, theirs, _backend = mixed
-    client = connect(village.frontend)
+    process_cluster, theirs, _backend = mixed
+    client = connect(process_cluster.frontend)
     assert "ana" in ask_all(client, "ana", "geral")
     assert client.envelope["data"]["server"] in OURS
     assert [server.asked for server in theirs] == [[], []]
 
 
 def test_foreign_backend_flag_lets_external_servers_answer_clients(mixed, context, connect):
-    village, theirs, backend = mixed
-    restart_broker(village, "--foreign-servers", "--foreign-backend", backend)
+    process_cluster, theirs, backend = mixed
+    restart_broker(process_cluster, "--foreign-servers", "--foreign-backend", backend)
     try:
-        with PlainClient(context, village.frontend) as client:
+        with PlainClient(context, process_cluster.frontend) as client:
             for service in ("users", "users", "users"):
                 assert "server" not in client.ask(service)
             asked = 3
@@ -124,9 +124,9 @@ def test_foreign_backend_flag_lets_external_servers_answer_clients(mixed, contex
         assert sorted(logins) == sorted(f"u{number}" for number in range(10)), "each exactly once"
         assert sum(len(server.asked) for server in theirs) == asked, "nothing is asked twice"
     finally:
-        restart_broker(village, "--backend", village.backend)
+        restart_broker(process_cluster, "--backend", process_cluster.backend)
     served = sum(len(server.asked) for server in theirs)
-    ours = connect(village.frontend)
+    ours = connect(process_cluster.frontend)
     users = ours.ask("users")["users"]
     assert not [name for name in users if name.startswith("u")], "what foreign servers keep is not ours"
     assert sum(len(server.asked) for server in theirs) == served
@@ -148,15 +148,15 @@ def abroad(tmp_path_factory):
     """A broker for foreign servers, and where they connect."""
     folder = tmp_path_factory.mktemp("abroad")
     front, back = free_address(), free_address()
-    with ProcessCluster(folder, ()) as village:
-        village.start("foreign", "broker", "--foreign-servers", "--frontend", front, "--foreign-backend", back)
-        village.roles["foreign"].wait_said(back)
-        yield village, front, back
+    with ProcessCluster(folder, ()) as process_cluster:
+        process_cluster.start("foreign", "broker", "--foreign-servers", "--frontend", front, "--foreign-backend", back)
+        process_cluster.roles["foreign"].wait_said(back)
+        yield process_cluster, front, back
 
 
 @pytest.mark.parametrize("dialect", DIALECTS, ids=str)
 def test_our_client_reads_every_dialect(abroad, dialect):
-    _village, front, back = abroad
+    _cluster, front, back = abroad
     with ForeignServer("f", back, dialect=dialect) as server, Client(front) as client:
         client.login("ana")
         client.create_channel("geral")
@@ -173,9 +173,9 @@ def test_our_client_reads_every_dialect(abroad, dialect):
 
 @pytest.mark.parametrize("kind", ["float", "int", "int_ms", "float_ms", "iso", "hms"])
 def test_requests_have_the_chosen_timestamp_format(abroad, kind):
-    village, front, back = abroad
+    process_cluster, front, back = abroad
     address = free_address()
-    places = ["--broker", front, "--proxy-sub", village.xpub, "--reference", address]
+    places = ["--broker", front, "--proxy-sub", process_cluster.xpub, "--reference", address]
     with ForeignServer("f", back) as server, ForeignReference(address) as reference:
         finished = run("chat", *places, "--timestamp", kind, commands="/login ana\n/channel geral\n/users\n/servers\n")
         assert finished.returncode == 0, finished.stderr

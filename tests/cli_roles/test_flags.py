@@ -58,8 +58,8 @@ WRONG = [
 
 
 @pytest.mark.parametrize("arguments", WRONG, ids=" ".join)
-def test_usage_error_is_one_sentence(call, arguments):
-    finished = call(*arguments)
+def test_usage_error_is_one_sentence(run_cli, arguments):
+    finished = run_cli(*arguments)
     assert finished.returncode == 2
     assert finished.stdout == ""
     assert len(finished.stderr.splitlines()) == 1
@@ -67,8 +67,8 @@ def test_usage_error_is_one_sentence(call, arguments):
 
 
 @pytest.mark.parametrize(("flag", "source"), [("--join", "`coreto up` printed"), ("--teacher", "/invite teacher")])
-def test_error_for_a_mistyped_code_says_where_the_code_is_shown(call, flag, source):
-    finished = call("up", flag, "abc")
+def test_error_for_a_mistyped_code_says_where_the_code_is_shown(run_cli, flag, source):
+    finished = run_cli("up", flag, "abc")
     assert finished.returncode == 2
     assert source in finished.stderr
 

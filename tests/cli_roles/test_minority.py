@@ -23,17 +23,19 @@ SENTENCES = {
 def minority(tmp_path_factory):
     """One server of three is left, and has noticed it."""
     context = zmq.Context()
-    with ProcessCluster(tmp_path_factory.mktemp("minority")) as village:
+    with ProcessCluster(tmp_path_factory.mktemp("minority")) as process_cluster:
         wait_until(
-            lambda: all("is listening on" in village.roles[name].errors() for name in "abc"), "they listen", PATIENCE
+            lambda: all("is listening on" in process_cluster.roles[name].errors() for name in "abc"),
+            "they listen",
+            PATIENCE,
         )
-        with PlainClient(context, village.frontend, PATIENCE) as client:
+        with PlainClient(context, process_cluster.frontend, PATIENCE) as client:
             client.write("login", user="ana")
             client.write("channel", channel="geral")
             for name in "bc":
-                village.roles[name].close()
+                process_cluster.roles[name].close()
             wait_until(lambda: written(client).get("code") == "no_quorum", "it sees no majority", PATIENCE)
-            yield village, client
+            yield process_cluster, client
     context.term()
 
 
@@ -42,7 +44,7 @@ def written(client):
 
 
 def test_write_is_refused_immediately_if_no_majority_is_running(minority):
-    _village, client = minority
+    _cluster, client = minority
     began = time.monotonic()
     answer = written(client)
     assert (answer["status"], answer["code"]) == ("erro", "no_quorum")
@@ -53,7 +55,7 @@ def test_write_is_refused_immediately_if_no_majority_is_running(minority):
 
 @pytest.mark.parametrize("service", ["history", "channels"])
 def test_minority_refuses_a_linearizable_read_and_answers_a_local_one(minority, service):
-    _village, client = minority
+    _cluster, client = minority
     fields = {"channel": "geral"} if service == "history" else {}
     assert client.ask(service, level="linear", **fields)["code"] in ("no_quorum", "no_coordinator")
     assert "index" in client.ask(service, level="local", **fields), "answered from the log, wherever that ends"
@@ -62,24 +64,31 @@ def test_minority_refuses_a_linearizable_read_and_answers_a_local_one(minority, 
 @pytest.mark.parametrize("lang", SENTENCES)
 @pytest.mark.parametrize("line", ["/login bia", "/channel praça"])
 def test_chat_command_exits_with_status_1_if_no_majority_is_running(minority, lang, line):
-    village, _client = minority
-    places = ["--broker", village.frontend, "--proxy-sub", village.xpub, "--reference", village.reference]
+    process_cluster, _client = minority
+    places = [
+        "--broker",
+        process_cluster.frontend,
+        "--proxy-sub",
+        process_cluster.xpub,
+        "--reference",
+        process_cluster.reference,
+    ]
     finished = run("chat", *places, "--lang", lang, commands=f"{line}\n/quit\n", seconds=PATIENCE)
     assert SENTENCES[lang] in finished.stdout + finished.stderr
     assert (finished.returncode, "Traceback" in finished.stderr) == (1, False)
 
 
 def test_bot_command_exits_with_status_1_if_no_majority_is_running(minority):
-    village, _client = minority
-    finished = run("bot", "--broker", village.frontend, "--messages", "1", "--lang", "en", seconds=PATIENCE)
+    process_cluster, _client = minority
+    finished = run("bot", "--broker", process_cluster.frontend, "--messages", "1", "--lang", "en", seconds=PATIENCE)
     assert SENTENCES["en"] in finished.stderr
     assert finished.returncode == 1
 
 
 @pytest.mark.parametrize("change", ["promote", "remove"])
 def test_members_cannot_be_changed_if_no_majority_is_running(minority, change):
-    village, _client = minority
-    finished = run(change, "b", "--reference", village.reference, "--lang", "en", seconds=PATIENCE)
+    process_cluster, _client = minority
+    finished = run(change, "b", "--reference", process_cluster.reference, "--lang", "en", seconds=PATIENCE)
     assert finished.returncode == 1
     assert SENTENCES["en"] in finished.stderr
     assert "Traceback" not in finished.stderr
@@ -87,7 +96,7 @@ def test_members_cannot_be_changed_if_no_majority_is_running(minority, change):
 
 def test_server_restarted_while_its_peers_are_down_refuses_writes(minority):
     """No majority has accepted this run of the server."""
-    village, client = minority
-    assert village.roles["a"].end() == 0
-    village.start_server("a")
+    process_cluster, client = minority
+    assert process_cluster.roles["a"].end() == 0
+    process_cluster.start_server("a")
     wait_until(lambda: written(client).get("code") == "no_quorum", "it sees no majority", PATIENCE)

@@ -41,12 +41,12 @@ class TappedVillage(ProcessCluster):
 
 @pytest.fixture(scope="module")
 def tapped(tmp_path_factory):
-    with TappedVillage(tmp_path_factory.mktemp("tapped")) as village:
-        yield village
+    with TappedVillage(tmp_path_factory.mktemp("tapped")) as process_cluster:
+        yield process_cluster
 
 
 @pytest.fixture
-def village(tapped, connect):
+def process_cluster(tapped, connect):
     """A healthy cluster with a user and a channel."""
     for name in tapped.servers:
         if tapped.roles[name].process.poll() is not None:
@@ -76,9 +76,9 @@ class PlainRequester:
 
 
 @pytest.fixture
-def requesters(context, village):
+def requesters(context, process_cluster):
     """Six plain clients that are connected."""
-    made = [PlainRequester(context, village.frontend) for _ in range(6)]
+    made = [PlainRequester(context, process_cluster.frontend) for _ in range(6)]
     for one in made:
         one.send("channels")
         one.answer_within(10)
@@ -103,18 +103,18 @@ def readers(requesters):
     return {answer["server"] for answer in answers} if caught_up else set()
 
 
-def seen_held(village, name, mark):
+def seen_held(process_cluster, name, mark):
     """Wait until the suspended server has received the bytes of the request."""
-    wait_until(lambda: village.taps[name].passed(mark.encode()), f"{name} holds the request", 2.0)
-    assert village.roles[name].process.poll() is None
+    wait_until(lambda: process_cluster.taps[name].passed(mark.encode()), f"{name} holds the request", 2.0)
+    assert process_cluster.roles[name].process.poll() is None
 
 
-def stop_with_a_read(village, victim, requesters):
+def stop_with_a_read(process_cluster, victim, requesters):
     """Suspend a server while it holds a read, and return a function that returns this read.
 
     If the broker notices the missing heartbeats first, try again.
     """
-    process = village.roles[victim].process
+    process = process_cluster.roles[victim].process
     for attempt in range(ATTEMPTS):
         wait_until(lambda: victim in readers(requesters), f"{victim} serves reads")
         stop(process)
@@ -123,7 +123,7 @@ def stop_with_a_read(village, victim, requesters):
             one.send("users", id=mark)
 
         def held(marks=marks):
-            return [mark for mark in marks if village.taps[victim].passed(mark.encode())]
+            return [mark for mark in marks if process_cluster.taps[victim].passed(mark.encode())]
 
         with contextlib.suppress(AssertionError):
             wait_until(held, f"{victim} holds a read", 2.0)
@@ -134,13 +134,13 @@ def stop_with_a_read(village, victim, requesters):
     raise AssertionError(f"{victim} held no read, {ATTEMPTS} times")
 
 
-def test_write_sent_to_a_paused_coordinator_is_answered_in_time_and_stored_once(village, requesters):
-    victim = village.coordinator()
-    process = village.roles[victim].process
+def test_write_sent_to_a_paused_coordinator_is_answered_in_time_and_stored_once(process_cluster, requesters):
+    victim = process_cluster.coordinator()
+    process = process_cluster.roles[victim].process
     one = requesters[0]
     stop(process)
     one.send("publish", user="ana", channel="geral", message="mensagem-presa")
-    seen_held(village, victim, "mensagem-presa")
+    seen_held(process_cluster, victim, "mensagem-presa")
     assert not one.socket.poll(0)
     process.kill()
     answer = one.answer_within(COORDINATOR_SECONDS)
@@ -155,10 +155,10 @@ def test_write_sent_to_a_paused_coordinator_is_answered_in_time_and_stored_once(
     assert not one.socket.poll(0)
 
 
-def test_read_sent_to_a_paused_follower_is_answered_in_time(village, requesters):
-    victim = next(name for name in village.servers if name != village.coordinator())
-    process = village.roles[victim].process
-    held = stop_with_a_read(village, victim, requesters)
+def test_read_sent_to_a_paused_follower_is_answered_in_time(process_cluster, requesters):
+    victim = next(name for name in process_cluster.servers if name != process_cluster.coordinator())
+    process = process_cluster.roles[victim].process
+    held = stop_with_a_read(process_cluster, victim, requesters)
     process.kill()
     until = time.monotonic() + FOLLOWER_SECONDS
     assert held()

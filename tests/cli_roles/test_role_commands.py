@@ -31,48 +31,48 @@ def commands(*lines):
 
 
 @pytest.mark.parametrize("name", ["reference", "broker", "proxy", "a", "view-text", "view-json"])
-def test_role_prints_only_its_address(village, name):
+def test_role_prints_only_its_address(process_cluster, name):
     # A server also reports what happens to it later; those lines begin with the time.
-    lines = [line for line in village.roles[name].errors().splitlines() if not line[0].isdigit()]
+    lines = [line for line in process_cluster.roles[name].errors().splitlines() if not line[0].isdigit()]
     assert len(lines) == 1
     assert lines[0].startswith(f"{name} is listening on ")
     assert "tcp://127.0.0.1:" in lines[0]
-    assert village.roles[name].output() == ""
+    assert process_cluster.roles[name].output() == ""
 
 
 # Chat and bots.
 
 
-def test_two_users_can_chat(village):
-    said = village.chat(commands("/login ana", "/channel praça", "/publish praça oi"))
+def test_two_users_can_chat(process_cluster):
+    said = process_cluster.chat(commands("/login ana", "/channel praça", "/publish praça oi"))
     assert said.returncode == 0, said.stderr
-    read = village.chat(commands("/history praça", "/servers"), "--user", "bia")
+    read = process_cluster.chat(commands("/history praça", "/servers"), "--user", "bia")
     assert read.returncode == 0, read.stderr
     assert re.search(r"<ana> oi", read.stdout)
-    assert all(re.search(rf"\b{name}\b", read.stdout) for name in village.servers)
+    assert all(re.search(rf"\b{name}\b", read.stdout) for name in process_cluster.servers)
 
 
-def test_chat_executes_commands_from_a_script(village, tmp_path):
+def test_chat_executes_commands_from_a_script(process_cluster, tmp_path):
     script = tmp_path / "commands"
     script.write_text("/login carla\n/users\n", "utf-8")
-    finished = village.chat("", "--script", str(script))
+    finished = process_cluster.chat("", "--script", str(script))
     assert finished.returncode == 0, finished.stderr
     assert re.search(r"\bcarla\b", finished.stdout)
 
 
-def test_bots_send_the_requested_number_of_messages(village):
-    finished = run("bot", "--broker", village.frontend, "--count", "2", "--rate", "100", "--messages", "5")
+def test_bots_send_the_requested_number_of_messages(process_cluster):
+    finished = run("bot", "--broker", process_cluster.frontend, "--count", "2", "--rate", "100", "--messages", "5")
     assert finished.returncode == 0, finished.stderr
     assert re.search(r"\b10\b", finished.stderr)
-    users = village.chat(commands("/users")).stdout
+    users = process_cluster.chat(commands("/users")).stdout
     assert re.search(r"\bbot1\b", users)
     assert re.search(r"\bbot2\b", users)
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_endless_bot_stops_after_a_signal(village, tmp_path, number):
-    listener = Role(tmp_path, "sub", "sub", "geral", "--proxy-sub", village.xpub)
-    bot = Role(tmp_path, "bot", "bot", "--broker", village.frontend, "--rate", "50")
+def test_endless_bot_stops_after_a_signal(process_cluster, tmp_path, number):
+    listener = Role(tmp_path, "sub", "sub", "geral", "--proxy-sub", process_cluster.xpub)
+    bot = Role(tmp_path, "bot", "bot", "--broker", process_cluster.frontend, "--rate", "50")
     try:
         wait_until(lambda: "bot1" in listener.output(), "a message of this bot")
         assert bot.end(number) == 0
@@ -83,33 +83,33 @@ def test_endless_bot_stops_after_a_signal(village, tmp_path, number):
 
 
 @pytest.mark.nightly("a second run of the bots")
-def test_second_bot_skips_the_name_of_a_running_one(village, tmp_path):
-    flags = ("bot", "--broker", village.frontend, "--prefix", "robo", "--rate", "10")
+def test_second_bot_skips_the_name_of_a_running_one(process_cluster, tmp_path):
+    flags = ("bot", "--broker", process_cluster.frontend, "--prefix", "robo", "--rate", "10")
     first = Role(tmp_path, "robo", *flags)
     try:
-        wait_until(lambda: "robo1" in village.chat(commands("/users")).stdout, "the first bot")
+        wait_until(lambda: "robo1" in process_cluster.chat(commands("/users")).stdout, "the first bot")
         assert run(*flags, "--messages", "1").returncode == 0
     finally:
         first.close()
-    assert "robo2" in village.chat(commands("/users")).stdout
+    assert "robo2" in process_cluster.chat(commands("/users")).stdout
 
 
 # Publications.
 
 
-def test_coreto_sub_prints_publications(village, tmp_path):
-    village.chat(commands("/login ana", "/channel rua", "/channel rua-2"))
-    listener = Role(tmp_path, "sub", "sub", "rua", "servers", "--proxy-sub", village.xpub)
+def test_coreto_sub_prints_publications(process_cluster, tmp_path):
+    process_cluster.chat(commands("/login ana", "/channel rua", "/channel rua-2"))
+    listener = Role(tmp_path, "sub", "sub", "rua", "servers", "--proxy-sub", process_cluster.xpub)
     try:
         listener.wait_said("Receiving publications")
-        assert_heard(village, listener, "/publish rua pelo log", "<ana> pelo log")
-        village.chat(commands("/login ana", "/publish rua-2 outro canal"))
-        published = run("pub", "rua", "por fora", "--proxy", village.xsub)
+        assert_heard(process_cluster, listener, "/publish rua pelo log", "<ana> pelo log")
+        process_cluster.chat(commands("/login ana", "/publish rua-2 outro canal"))
+        published = run("pub", "rua", "por fora", "--proxy", process_cluster.xsub)
         assert published.returncode == 0, published.stderr
         assert published.stdout == ""
         wait_until(lambda: "por fora" in listener.output(), "what was published past the servers")
         assert "[not confirmed]" in listener.output()
-        village.admin("announce", "--coordinator", "1")
+        process_cluster.admin("announce", "--coordinator", "1")
         wait_until(lambda: "servers: " in listener.output(), "the announcement")
         assert "outro canal" not in listener.output(), "a topic that only begins the same"
         assert listener.end(signal.SIGINT) == 130
@@ -118,23 +118,23 @@ def test_coreto_sub_prints_publications(village, tmp_path):
     assert "Traceback" not in listener.errors()
 
 
-def assert_heard(village, listener, command, words):
+def assert_heard(process_cluster, listener, command, words):
     """Repeat a command until its publication arrives, because the subscription takes effect with a delay."""
 
     def heard():
-        village.chat(commands("/login ana", command))
+        process_cluster.chat(commands("/login ana", command))
         return words in listener.output()
 
     wait_until(heard, words)
 
 
-def test_coreto_sub_prints_publications_as_json(village, tmp_path):
-    listener = Role(tmp_path, "sub", "sub", "", "--json", "--proxy-sub", village.xpub)
+def test_coreto_sub_prints_publications_as_json(process_cluster, tmp_path):
+    listener = Role(tmp_path, "sub", "sub", "", "--json", "--proxy-sub", process_cluster.xpub)
     try:
         listener.wait_said("Receiving publications")
 
         def heard():
-            run("pub", "rua", "oi", "--proxy", village.xsub)
+            run("pub", "rua", "oi", "--proxy", process_cluster.xsub)
             return published()
 
         def published():
@@ -147,15 +147,15 @@ def test_coreto_sub_prints_publications_as_json(village, tmp_path):
         listener.close()
 
 
-def test_subscribers_of_the_text_and_json_views_receive_published_messages(village, context):
-    village.chat(commands("/login ana", "/channel vista"))
+def test_subscribers_of_the_text_and_json_views_receive_published_messages(process_cluster, context):
+    process_cluster.chat(commands("/login ana", "/channel vista"))
     with context.socket(zmq.SUB) as lines, context.socket(zmq.SUB) as maps:
         for reader, shape in ((lines, "text"), (maps, "json")):
             reader.subscribe("vista")
-            reader.connect(village.views[shape])
+            reader.connect(process_cluster.views[shape])
 
         def both_heard():
-            said = village.chat(commands("/login ana", "/publish vista oi"))
+            said = process_cluster.chat(commands("/login ana", "/publish vista oi"))
             assert said.returncode == 0, said.stderr
             return lines.poll(VIEW_MS) and maps.poll(VIEW_MS)
 
@@ -168,89 +168,89 @@ def test_subscribers_of_the_text_and_json_views_receive_published_messages(villa
 # Administration.
 
 
-def test_admin_lists_servers_by_rank(village):
-    servers = data(village.admin("list", "--json"))["servers"]
+def test_admin_lists_servers_by_rank(process_cluster):
+    servers = data(process_cluster.admin("list", "--json"))["servers"]
     assert [server["rank"] for server in servers] == [1, 2, 3]
-    assert sorted(server["name"] for server in servers) == sorted(village.servers)
-    text = village.admin("list").stdout
+    assert sorted(server["name"] for server in servers) == sorted(process_cluster.servers)
+    text = process_cluster.admin("list").stdout
     assert all(server["address"] in text for server in servers)
 
 
-def test_admin_shows_a_server_by_name_or_rank(village):
-    top = village.coordinator()
-    by_name = data(village.admin("show", top, "--json"))
+def test_admin_shows_a_server_by_name_or_rank(process_cluster):
+    top = process_cluster.coordinator()
+    by_name = data(process_cluster.admin("show", top, "--json"))
     assert by_name["role"] == "coordinator"
-    assert data(village.admin("show", str(by_name["rank"]), "--json"))["name"] == top
-    assert re.search(r"\bcoordinator\b", village.admin("show", top).stdout)
+    assert data(process_cluster.admin("show", str(by_name["rank"]), "--json"))["name"] == top
+    assert re.search(r"\bcoordinator\b", process_cluster.admin("show", top).stdout)
 
 
-def test_admin_shows_the_reference(village):
-    shown = data(village.admin("show", "reference", "--json"))
+def test_admin_shows_the_reference(process_cluster):
+    shown = data(process_cluster.admin("show", "reference", "--json"))
     assert shown["role"] == "reference"
-    assert sorted(shown["servers"]) == sorted(village.servers)
+    assert sorted(shown["servers"]) == sorted(process_cluster.servers)
 
 
-def test_admin_reads_and_sets_a_clock(village):
+def test_admin_reads_and_sets_a_clock(process_cluster):
     noon = "2020-01-01T12:00:00"
-    first = data(village.admin("set-clock", "--server", "1", "--time", noon, "--json"))
+    first = data(process_cluster.admin("set-clock", "--server", "1", "--time", noon, "--json"))
     assert first["time"] == datetime.fromisoformat(noon).timestamp()
-    back = data(village.admin("set-clock", "--server", "1", "--time", "now", "--json"))
+    back = data(process_cluster.admin("set-clock", "--server", "1", "--time", "now", "--json"))
     assert abs(back["time"] - time.time()) < 60
-    one = data(village.admin("poll-clock", "--server", "1", "--json"))["clocks"]
+    one = data(process_cluster.admin("poll-clock", "--server", "1", "--json"))["clocks"]
     assert [(clock["rank"], clock["name"]) for clock in one] == [(1, first["name"])]
     assert abs(one[0]["offset"]) < 60
 
 
-def test_poll_clock_command_shows_that_a_wrong_clock_was_corrected(village):
-    village.admin("set-clock", "--server", "2", "--time", "2020-01-01T12:00:00")
+def test_poll_clock_command_shows_that_a_wrong_clock_was_corrected(process_cluster):
+    process_cluster.admin("set-clock", "--server", "2", "--time", "2020-01-01T12:00:00")
 
     def is_right():
-        clocks = data(village.admin("poll-clock", "--json"))["clocks"]
+        clocks = data(process_cluster.admin("poll-clock", "--json"))["clocks"]
         assert len(clocks) == 3
         return all(abs(clock["offset"]) < 60 and clock["error_bound"] is not None for clock in clocks)
 
     wait_until(is_right, "the coordinator has corrected it", 30.0)
-    clocks = data(village.admin("poll-clock", "--json"))["clocks"]
+    clocks = data(process_cluster.admin("poll-clock", "--json"))["clocks"]
     assert all(clock["lamport"] > 0 and clock["adjustment"] is not None for clock in clocks)
 
 
-def test_an_election_on_a_healthy_cluster_changes_nothing(village):
-    top = village.coordinator()
-    held = data(village.admin("election", "--json"))
+def test_an_election_on_a_healthy_cluster_changes_nothing(process_cluster):
+    top = process_cluster.coordinator()
+    held = data(process_cluster.admin("election", "--json"))
     assert [answer["answer"] for answer in held["answers"]] == ["OK"] * 3
     assert {answer["coordinator"] for answer in held["answers"]} == {top}
     assert held["changed"] is False
     assert held["coordinator"] == top
-    assert "Nothing changed" in village.admin("election", "--all").stdout
-    assert len(data(village.admin("election", "--server", top, "--json"))["answers"]) == 1
+    assert "Nothing changed" in process_cluster.admin("election", "--all").stdout
+    assert len(data(process_cluster.admin("election", "--server", top, "--json"))["answers"]) == 1
 
 
-def test_announce_command_reports_that_it_does_not_change_the_coordinator(village):
-    top = village.coordinator()
-    other = next(name for name in village.servers if name != top)
-    announced = village.admin("announce", "--coordinator", other)
+def test_announce_command_reports_that_it_does_not_change_the_coordinator(process_cluster):
+    top = process_cluster.coordinator()
+    other = next(name for name in process_cluster.servers if name != top)
+    announced = process_cluster.admin("announce", "--coordinator", other)
     assert announced.returncode == 0, announced.stderr
     assert "not an election" in announced.stdout
-    assert data(village.admin("announce", "--coordinator", other, "--json"))["announced"] == other
-    assert village.coordinator() == top
+    assert data(process_cluster.admin("announce", "--coordinator", other, "--json"))["announced"] == other
+    assert process_cluster.coordinator() == top
 
 
-def test_flags_are_accepted_before_the_name_of_an_admin_command(village):
-    finished = run("admin", "--json", "--reference", village.reference, "list")
+def test_flags_are_accepted_before_the_name_of_an_admin_command(process_cluster):
+    finished = run("admin", "--json", "--reference", process_cluster.reference, "list")
     assert len(data(finished)["servers"]) == 3
 
 
-def test_addresses_can_be_set_in_the_environment(village, monkeypatch):
-    monkeypatch.setattr("tests.support.program.environment", lambda: with_variable(village))
+def test_addresses_can_be_set_in_the_environment(process_cluster, monkeypatch):
+    monkeypatch.setattr("tests.support.program.environment", lambda: with_variable(process_cluster))
     assert len(data(run("admin", "list", "--json"))["servers"]) == 3
     assert run("admin", "list", "--reference", "tcp://127.0.0.1:1", "--json").returncode == 4, "the flag wins"
 
 
-def with_variable(village):
+def with_variable(process_cluster):
     """The environment with the address of the reference in it."""
     import os
 
-    return {**os.environ, "CORETO_REFERENCE": village.reference, "LANG": "C.UTF-8"}
+    return {**os.environ, "CORETO_REFERENCE": process_cluster.reference, "LANG": "C.UTF-8"}
 
 
 @pytest.mark.parametrize(
@@ -263,12 +263,12 @@ def with_variable(village):
     ],
     ids=" ".join,
 )
-def test_unknown_server_gives_a_clear_error(village, action):
-    finished = village.admin(*action)
+def test_unknown_server_gives_a_clear_error(process_cluster, action):
+    finished = process_cluster.admin(*action)
     assert finished.returncode == 1
     assert action[-1] in finished.stderr or action[2] in finished.stderr
     assert "Traceback" not in finished.stderr
-    told = village.admin(*action, "--json")
+    told = process_cluster.admin(*action, "--json")
     assert told.returncode == 1
     assert json.loads(told.stdout)["status"] == 1
 
@@ -276,38 +276,54 @@ def test_unknown_server_gives_a_clear_error(village, action):
 # Crashes and restarts.
 
 
-def test_killed_server_rejoins_its_cluster_after_a_restart(village):
-    victim = next(name for name in village.servers if name != village.coordinator())
-    before = data(village.admin("show", victim, "--json"))
-    village.roles[victim].close()
-    village.start_server(victim)
+def test_killed_server_rejoins_its_cluster_after_a_restart(process_cluster):
+    victim = next(name for name in process_cluster.servers if name != process_cluster.coordinator())
+    before = data(process_cluster.admin("show", victim, "--json"))
+    process_cluster.roles[victim].close()
+    process_cluster.start_server(victim)
 
     def is_back():
-        finished = village.admin("show", victim, "--json")
+        finished = process_cluster.admin("show", victim, "--json")
         return finished.returncode == 0 and json.loads(finished.stdout)["coordinator"]
 
     wait_until(is_back, "the server is back")
-    after = data(village.admin("show", victim, "--json"))
+    after = data(process_cluster.admin("show", victim, "--json"))
     assert (after["rank"], after["voters"]) == (before["rank"], before["voters"])
-    wait_until(village.coordinator, "all of them on the list")
+    wait_until(process_cluster.coordinator, "all of them on the list")
 
 
-def test_server_folder_in_use_is_refused(village):
-    name = village.servers[0]
-    places = ["--reference", village.reference, "--broker", village.backend, "--proxy", village.xsub]
-    second = run("server", "--name", name, *places, "--data", village.folder / name)
+def test_server_folder_in_use_is_refused(process_cluster):
+    name = process_cluster.servers[0]
+    places = [
+        "--reference",
+        process_cluster.reference,
+        "--broker",
+        process_cluster.backend,
+        "--proxy",
+        process_cluster.xsub,
+    ]
+    second = run("server", "--name", name, *places, "--data", process_cluster.folder / name)
     assert second.returncode == 1
     assert "--data" in second.stderr
 
 
-def test_folder_of_a_different_server_is_refused(village, tmp_path):
-    name = village.servers[0]
-    places = ["--reference", village.reference, "--broker", village.backend, "--proxy", village.xsub]
-    village.roles[name].end()
+def test_folder_of_a_different_server_is_refused(process_cluster, tmp_path):
+    name = process_cluster.servers[0]
+    places = [
+        "--reference",
+        process_cluster.reference,
+        "--broker",
+        process_cluster.backend,
+        "--proxy",
+        process_cluster.xsub,
+    ]
+    process_cluster.roles[name].end()
     try:
-        other = run("server", "--name", "other", *places, "--data", village.folder / name)
+        other = run("server", "--name", "other", *places, "--data", process_cluster.folder / name)
         assert other.returncode == 1
         assert f"--name {name}" in other.stderr
     finally:
-        village.start_server(name).wait_said("is listening on")  # the reference may still list the former process
-        wait_until(village.coordinator, "all of them on the list")
+        process_cluster.start_server(name).wait_said(
+            "is listening on"
+        )  # the reference may still list the former process
+        wait_until(process_cluster.coordinator, "all of them on the list")

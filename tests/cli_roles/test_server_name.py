@@ -12,7 +12,7 @@ pytestmark = pytest.mark.processes
 
 
 @pytest.fixture
-def start(tmp_path, monkeypatch, call):
+def start(tmp_path, monkeypatch, run_cli):
     """Goes as far as to run a server on a machine with this host name; returns its name and its folder."""
     started = []
     monkeypatch.setattr("coreto.cli.launch.role_options.cluster_folder", lambda: tmp_path / "coreto")
@@ -21,7 +21,7 @@ def start(tmp_path, monkeypatch, call):
 
     def start(host, *flags):
         monkeypatch.setattr("socket.gethostname", lambda: host)
-        finished = call("server", "--genesis", "1", "--base-port", free_base_port(), *flags)
+        finished = run_cli("server", "--genesis", "1", "--base-port", free_base_port(), *flags)
         return started.pop() if started else finished.stderr
 
     return start

@@ -31,8 +31,8 @@ def bot_client(house):
         yield made
 
 
-def channel_of(chat, fresh):
-    name = fresh("channel")
+def channel_of(chat, unique_name):
+    name = unique_name("channel")
     chat.create_channel(name)
     return name
 
@@ -52,8 +52,8 @@ def test_servers_that_cannot_reach_the_reference_are_found(chat, monkeypatch, li
     assert chat.members().coordinator
 
 
-def test_publications_are_received_in_order(chat, fresh):
-    user, channel = fresh("ana"), channel_of(chat, fresh)
+def test_publications_are_received_in_order(chat, unique_name):
+    user, channel = unique_name("ana"), channel_of(chat, unique_name)
     chat.login(user)
     chat.follow(channel, after=0)
     last = [chat.publish(user, channel, f"text {n}") for n in range(50)][-1]
@@ -68,8 +68,8 @@ def test_publications_are_received_in_order(chat, fresh):
     assert all(message.confirmed for message in got)
 
 
-def test_subscriber_receives_every_channel_change_and_message(chat, fresh):
-    user, channel, name = fresh("ana"), fresh("channel"), fresh("renamed")
+def test_subscriber_receives_every_channel_change_and_message(chat, unique_name):
+    user, channel, name = unique_name("ana"), unique_name("channel"), unique_name("renamed")
     chat.login(user)
     chat.create_channel(channel, user)
     chat.follow(channel, after=0)
@@ -120,26 +120,26 @@ def test_missing_reference_is_reported_as_unreachable(monkeypatch, context):
         ask_reference(context, "inproc://nobody", "list")
 
 
-def test_bot_sends_the_requested_number_of_messages(bot_client, fresh):
-    bot = Bot(bot_client, fresh("bot"), FAST, 12)
+def test_bot_sends_the_requested_number_of_messages(bot_client, unique_name):
+    bot = Bot(bot_client, unique_name("bot"), FAST, 12)
     bot.run()
     assert (bot.sent, bot.failed) == (12, 0)
     found = [item for channel in CHANNELS for item in bot_client.history(channel=channel, limit=500)]
     assert len([item for item in found if item.user == bot.name]) == 12
 
 
-def test_bot_skips_a_channel_with_the_name_of_a_user(bot_client, fresh):
-    taken, free = fresh("user"), fresh("channel")
+def test_bot_skips_a_channel_with_the_name_of_a_user(bot_client, unique_name):
+    taken, free = unique_name("user"), unique_name("channel")
     bot_client.login(taken)
-    bot = Bot(bot_client, fresh("bot"), FAST, 3, channels=(taken, free))
+    bot = Bot(bot_client, unique_name("bot"), FAST, 3, channels=(taken, free))
     bot.run()
     assert [item.user for item in bot_client.history(channel=free)] == [bot.name] * 3
     with pytest.raises(RefusedError, match=taken):
-        Bot(bot_client, fresh("bot"), FAST, 3, channels=(taken,)).run()
+        Bot(bot_client, unique_name("bot"), FAST, 3, channels=(taken,)).run()
 
 
-def test_bot_stops_when_stop_is_called(bot_client, fresh):
-    bot = Bot(bot_client, fresh("bot"), FAST, None)
+def test_bot_stops_when_stop_is_called(bot_client, unique_name):
+    bot = Bot(bot_client, unique_name("bot"), FAST, None)
     thread = threading.Thread(target=bot.run)
     thread.start()
     wait_until(lambda: bot.sent >= 3, "some messages are sent")
@@ -148,8 +148,8 @@ def test_bot_stops_when_stop_is_called(bot_client, fresh):
     assert not thread.is_alive()
 
 
-def test_stopped_bot_ends_without_waiting_for_its_next_message(bot_client, fresh):
-    bot = Bot(bot_client, fresh("bot"), 0.01, None)
+def test_stopped_bot_ends_without_waiting_for_its_next_message(bot_client, unique_name):
+    bot = Bot(bot_client, unique_name("bot"), 0.01, None)
     thread = threading.Thread(target=bot.run)
     thread.start()
     wait_until(lambda: bot.sent == 1, "one message is sent")
@@ -158,10 +158,10 @@ def test_stopped_bot_ends_without_waiting_for_its_next_message(bot_client, fresh
     assert (thread.is_alive(), bot.sent) == (False, 1)
 
 
-def test_search_resumes_from_the_servers_cursor_until_the_oldest_message(chat, fresh, monkeypatch):
+def test_search_resumes_from_the_servers_cursor_until_the_oldest_message(chat, unique_name, monkeypatch):
     monkeypatch.setattr("coreto.core.chat.search.WORK_MAX", 1)
     monkeypatch.setattr("coreto.core.chat.search.LOG_ENTRIES", 1)
-    user, channel, shares = fresh("ana"), channel_of(chat, fresh), list[float]()
+    user, channel, shares = unique_name("ana"), channel_of(chat, unique_name), list[float]()
     chat.login(user)
     for text in ("needle", *["hay"] * 3):
         chat.publish(user, channel, text)
@@ -170,13 +170,13 @@ def test_search_resumes_from_the_servers_cursor_until_the_oldest_message(chat, f
     assert shares, "one reply was enough, so this test shows nothing"
 
 
-def test_protected_name_accepts_only_its_own_code(chat, fresh):
-    user, code = fresh("ana"), new_code()
+def test_protected_name_accepts_only_its_own_code(chat, unique_name):
+    user, code = unique_name("ana"), new_code()
     chat.ask("protect", user=user, name_code=code)
     assert chat.is_protected(user)
     assert [chat.has_code(user, one) for one in (code, new_code())] == [True, False]
 
 
-def test_broker_client_has_no_entrance_and_updates_its_clock_from_replies(chat, fresh):
-    reply = chat.login(fresh("ana"))
+def test_broker_client_has_no_entrance_and_updates_its_clock_from_replies(chat, unique_name):
+    reply = chat.login(unique_name("ana"))
     assert (chat.entrance, chat.lamport >= reply["clock"]) == ("", True)

@@ -9,15 +9,15 @@ pytestmark = pytest.mark.processes
 
 
 @pytest.fixture
-def ana(person, fresh):
-    name = fresh("ana")
+def ana(person, unique_name):
+    name = unique_name("ana")
     person.login(name)
     return name
 
 
 @pytest.fixture
-def square(person, fresh):
-    name = fresh("square")
+def square(person, unique_name):
+    name = unique_name("square")
     person.create_channel(name)
     return name
 
@@ -26,8 +26,8 @@ def texts(publications):
     return [(item.seq, item.message) for item in publications]
 
 
-def test_user_can_log_in_twice_and_is_listed_once(person, fresh):
-    name = fresh("ana")
+def test_user_can_log_in_twice_and_is_listed_once(person, unique_name):
+    name = unique_name("ana")
     assert person.login(name)["status"] == person.login(name)["status"] == "sucesso"
     assert person.users().count(name) == 1
     assert person.users() == sorted(person.users())
@@ -59,8 +59,8 @@ def test_history_is_read_page_by_page(person, ana, square):
     assert person.history(channel=square, after=7) == []
 
 
-def test_direct_messages_can_be_filtered_by_receiver_or_by_conversation(person, ana, fresh):
-    bia = fresh("bia")
+def test_direct_messages_can_be_filtered_by_receiver_or_by_conversation(person, ana, unique_name):
+    bia = unique_name("bia")
     person.login(bia)
     person.message(ana, bia, "one")
     person.message(bia, ana, "two")
@@ -79,21 +79,21 @@ def test_text_that_breaks_a_rule_is_refused_with_an_explanation(person, ana, squ
     assert person.history(channel=square) == []
 
 
-def test_an_unknown_sender_or_channel_is_refused(person, ana, square, fresh):
-    for arguments in ((fresh("nobody"), square), (ana, fresh("nowhere"))):
+def test_an_unknown_sender_or_channel_is_refused(person, ana, square, unique_name):
+    for arguments in ((unique_name("nobody"), square), (ana, unique_name("nowhere"))):
         with pytest.raises(RefusedError):
             person.publish(*arguments, "oi")
 
 
-def test_a_request_repeated_with_its_id_takes_effect_once(person, ana, square, fresh):
-    wanted = {"user": ana, "channel": square, "message": "once", "id": fresh("id")}
+def test_a_request_repeated_with_its_id_takes_effect_once(person, ana, square, unique_name):
+    wanted = {"user": ana, "channel": square, "message": "once", "id": unique_name("id")}
     first, second = person.ask("publish", **wanted), person.ask("publish", **wanted)
     assert (first["seq"], first["index"], first["id"]) == (second["seq"], second["index"], second["id"])
     assert texts(person.history(channel=square)) == [(1, "once")]
 
 
-def test_same_id_with_a_different_text_is_a_new_request(person, ana, square, fresh):
-    wanted = {"user": ana, "channel": square, "id": fresh("id")}
+def test_same_id_with_a_different_text_is_a_new_request(person, ana, square, unique_name):
+    wanted = {"user": ana, "channel": square, "id": unique_name("id")}
     person.ask("publish", **wanted, message="one")
     person.ask("publish", **wanted, message="other")
     assert texts(person.history(channel=square)) == [(1, "one"), (2, "other")]
@@ -114,15 +114,15 @@ def test_two_clients_read_the_same_messages(house, person, ana, square):
 
 
 @pytest.mark.parametrize("house", ["both"], indirect=True)
-def test_client_creates_its_own_context_if_none_is_given(house, fresh):
-    name = fresh("guest")
+def test_client_creates_its_own_context_if_none_is_given(house, unique_name):
+    name = unique_name("guest")
     with Client(house.info()["broker"]) as guest:
         guest.login(name)
         assert name in guest.users()
 
 
-def test_message_marked_as_read_in_one_client_is_marked_as_read_in_the_others(house, person, ana, square, fresh):
-    bia = fresh("bia")
+def test_message_marked_as_read_in_one_client_is_marked_as_read_in_the_others(house, person, ana, square, unique_name):
+    bia = unique_name("bia")
     person.login(bia)
     person.mark_place(ana, square, joined=True)
     for text in ("oi", f"{ana}?"):
@@ -136,7 +136,7 @@ def test_message_marked_as_read_in_one_client_is_marked_as_read_in_the_others(ho
         assert bia in [active.user for active in other.places(ana).active]
 
 
-def test_request_for_the_conversations_of_an_unknown_user_is_refused(person, fresh):
+def test_request_for_the_conversations_of_an_unknown_user_is_refused(person, unique_name):
     with pytest.raises(RefusedError) as caught:
-        person.places(fresh("nobody"))
+        person.places(unique_name("nobody"))
     assert caught.value.rule == "user_unknown"

@@ -58,8 +58,8 @@ def test_clock_offset_is_unknown_if_the_answer_was_slow(chat, monkeypatch):
     assert chat.check_cluster().offset is None
 
 
-def test_list_of_names_contains_all_users_and_channels(chat, fresh):
-    user, channel = fresh("ana"), fresh("channel")
+def test_list_of_names_contains_all_users_and_channels(chat, unique_name):
+    user, channel = unique_name("ana"), unique_name("channel")
     chat.login(user)
     chat.create_channel(channel)
     wait_until(lambda: user in chat.names()[0] and channel in chat.names()[1], "both are listed")

@@ -17,8 +17,8 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from coreto.launcher.jetstream.nats import NAMES
+from tests.faults.crashable_cluster import CrashableCluster
 from tests.faults.evidence import Span
-from tests.faults.village import CrashableCluster
 
 TICK_SECONDS = 0.05
 PACE_SECONDS = 0.9
@@ -55,7 +55,7 @@ class Fault(NamedTuple):
 class Chaos(threading.Thread):
     """Injects faults until it is stopped; `faults` lists them, `outages` the times without a broker."""
 
-    def __init__(self, village: CrashableCluster, seed: int) -> None:
+    def __init__(self, cluster: CrashableCluster, seed: int) -> None:
         super().__init__(name="chaos", daemon=True)
         self.faults: list[Fault] = []
         self.outages: list[Span] = []
@@ -63,7 +63,7 @@ class Chaos(threading.Thread):
         """Number of suspensions that lasted longer than intended."""
         self.problems: list[str] = []
         """Processes that ended without a fault; after the first one, no more faults are injected."""
-        self._village = village
+        self._cluster = cluster
         self._chance = random.Random(f"{seed}/chaos")
         self._over = threading.Event()
         self._killed: dict[str, float] = {}
@@ -87,8 +87,8 @@ class Chaos(threading.Thread):
             self._stop_broker: 2,
             self._kill_majority: 3,
             self._replace_disk: 12,
-            self._kill_nats: 12 if village.stream.servers else 0,
-            self._stop_nats: 6 if village.stream.servers else 0,
+            self._kill_nats: 12 if cluster.stream.servers else 0,
+            self._stop_nats: 6 if cluster.stream.servers else 0,
         }
 
     def run(self) -> None:
@@ -134,15 +134,15 @@ class Chaos(threading.Thread):
     def _bring_back(self, now: float) -> None:
         for name in [name for name, due in self._stopped.items() if now >= due]:
             del self._stopped[name]
-            self._village.send(name, signal.SIGCONT)
+            self._cluster.send(name, signal.SIGCONT)
             if name == "broker" and time.monotonic() > self._broker_gone + BROKER_HELD_MAX:
                 self.held_too_long += 1
                 self._broker_is_back(name)
         for name in [name for name, due in self._killed.items() if now >= due]:
             del self._killed[name]
-            self._village.start(name)
+            self._cluster.start(name)
             self._starting.add(name)
-        for name in [name for name in self._starting if self._village.listens(name)]:
+        for name in [name for name in self._starting if self._cluster.listens(name)]:
             self._starting.discard(name)
             self._broker_is_back(name)
 
@@ -151,7 +151,7 @@ class Chaos(threading.Thread):
             self.outages.append(Span(self._broker_gone, time.monotonic()))
 
     def _look_around(self) -> None:
-        self.problems += self._village.ended_alone(self._killed)
+        self.problems += self._cluster.ended_alone(self._killed)
 
     # Faults.
 
@@ -164,38 +164,38 @@ class Chaos(threading.Thread):
 
     def _servers(self) -> list[str]:
         """Return the servers that can fail without losing the majority."""
-        names = list(self._village.addresses)
+        names = list(self._cluster.addresses)
         if self._blank:
-            self._blank -= self._village.voters()
+            self._blank -= self._cluster.voters()
         away = len((self._away() | self._blank) & set(names))
         return self._present(names) if 2 * (away + 1) < len(names) else []
 
     def _kill(self, name: str, seconds: tuple[float, float] = DOWN_SECONDS, *, coordinator: bool = False) -> None:
         at = time.monotonic()
-        self._village.kill(name)
+        self._cluster.kill(name)
         if name == "broker":
             self._broker_gone = at
-        loses_power = self._village.has_disk(name) and self._chance.random() < POWER_CUT_SHARE
+        loses_power = self._cluster.has_disk(name) and self._chance.random() < POWER_CUT_SHARE
         if loses_power:
-            self._village.cut_power(name, self._chance)
+            self._cluster.cut_power(name, self._chance)
         self._killed[name] = at + self._chance.uniform(*seconds)
         self.faults.append(Fault(at, "kill", name, coordinator, "power cut" if loses_power else ""))
 
     def _pause(self, name: str, seconds: tuple[float, float], *, coordinator: bool = False) -> None:
         at = time.monotonic()
-        self._village.send(name, signal.SIGSTOP)
+        self._cluster.send(name, signal.SIGSTOP)
         if name == "broker":
             self._broker_gone = self._broker_stopped = at
         self._stopped[name] = at + self._chance.uniform(*seconds)
         self.faults.append(Fault(at, "stop", name, coordinator))
 
     def _kill_coordinator(self) -> None:
-        name = self._village.coordinator()
+        name = self._cluster.coordinator()
         if name in self._servers():
             self._kill(name, coordinator=True)
 
     def _stop_coordinator(self) -> None:
-        name = self._village.coordinator()
+        name = self._cluster.coordinator()
         if name in self._servers():
             self._pause(name, self._stop_seconds(), coordinator=True)
 
@@ -210,9 +210,9 @@ class Chaos(threading.Thread):
             return
         at, name = time.monotonic(), self._chance.choice(servers)
         self._blank.add(name)
-        self._village.kill(name)
-        self._village.remove_disk(name)
-        self._village.forget_genesis(name)
+        self._cluster.kill(name)
+        self._cluster.remove_disk(name)
+        self._cluster.forget_genesis(name)
         self._killed[name] = at + self._chance.uniform(*DOWN_SECONDS)
         self.faults.append(Fault(at, "kill", name, coordinator=False, disk="replaced"))
 
@@ -246,7 +246,7 @@ class Chaos(threading.Thread):
 
     def _nats(self) -> list[str]:
         """Return one of the NATS servers that store the log if all of them run, else nothing."""
-        names = list(self._village.stream.servers)
+        names = list(self._cluster.stream.servers)
         return [self._chance.choice(names)] if self._present(names) == names else []
 
     def _stop_side(self) -> None:
@@ -259,8 +259,8 @@ class Chaos(threading.Thread):
             self._pause(name, BROKER_STOP_SECONDS)
 
     def _kill_majority(self) -> None:
-        present = self._present(list(self._village.addresses))
-        count = len(self._village.addresses) // 2 + 1
+        present = self._present(list(self._cluster.addresses))
+        count = len(self._cluster.addresses) // 2 + 1
         victims = self._chance.sample(present, count) if len(present) >= count else []
         # A server with a blank disk rightly exits if, for a while, no other one can tell it which cluster this is.
         if victims and (not self._blank or set(present) - set(victims) - self._blank):

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.breaking import Broken, breaking
+from tests.support.fault_harness import FaultHarness, fault_harness
 
 IN_PROCESSES = pytest.mark.nightly("CI runs this on threads, and each command on processes in effects/test_effects.py")
 
@@ -16,7 +16,7 @@ def kind(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture
-def broken(kind: str) -> Iterator[Broken]:
+def harness(kind: str) -> Iterator[FaultHarness]:
     """A cluster that runs."""
-    with breaking(kind) as made:
+    with fault_harness(kind) as made:
         yield made

@@ -1,6 +1,6 @@
 """The soak: real processes under kills, power cuts and stops, real clients, and a checker that judges from outside.
 
-Run by `scripts/soak`, and for a minute by the tests. Phases: a village forms · subscribers join ·
+Run by `scripts/soak`, and for a minute by the tests. Phases: a cluster forms · subscribers join ·
 clients and chaos together · faults stop, clients end · a new write must succeed and all servers
 reach the same commit · processes stop · the checker reads histories, deliveries and disks.
 """
@@ -29,10 +29,10 @@ from tests.faults.chaos import Chaos
 from tests.faults.checker import EXAMPLES_MAX, Violation, acknowledged, check, excused
 from tests.faults.classroom import Classroom, judge_class, without_changing
 from tests.faults.clients import AUTHORS, CHANNELS, Person
+from tests.faults.crashable_cluster import CrashableCluster, end_in_order_when_told
 from tests.faults.disk import DiskLog, read_state
 from tests.faults.evidence import Evidence, Operation, save
 from tests.faults.listeners import Listener
-from tests.faults.village import CrashableCluster, end_in_order_when_told
 from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.waiting import wait_until
 
@@ -74,11 +74,11 @@ class Soak:
 
     def run(self) -> None:
         """Run all phases; an error that prevents the next phase is also a violation."""
-        with CrashableCluster(self.folder, self._context, self._servers, self._log, ENTRANCE_FLAGS) as village:
-            self._chaos = Chaos(village, self._seed)
-            self._class = Classroom(self._context, village.broker, self._seed, self._stop)
+        with CrashableCluster(self.folder, self._context, self._servers, self._log, ENTRANCE_FLAGS) as cluster:
+            self._chaos = Chaos(cluster, self._seed)
+            self._class = Classroom(self._context, cluster.broker, self._seed, self._stop)
             try:
-                self._live(village)
+                self._live(cluster)
             except AssertionError as error:
                 self.violations.append(Violation("alive", str(error)))
             finally:
@@ -88,13 +88,13 @@ class Soak:
                     listener.close()
                 self._context.destroy(linger=0)
                 self._gather()
-        self._judge(village)
+        self._judge(cluster)
 
     # Phases.
 
-    def _live(self, village: CrashableCluster) -> None:
-        self._begin_listening(village)
-        self._begin_talking(village)
+    def _live(self, cluster: CrashableCluster) -> None:
+        self._begin_listening(cluster)
+        self._begin_talking(cluster)
         self._chaos.start()
         wait_until(self._is_over, "the end of the soak", self._seconds + END_SECONDS)
         self._chaos.finish()
@@ -102,18 +102,18 @@ class Soak:
         self._end_people()
         self._tell("ended alone", self._chaos.problems)
         assert not self._chaos.problems, "not judged any further"
-        everybody = set(village.addresses)
-        wait_until(lambda: village.voters() == everybody, "all servers vote, with new disks too", VOTE_SECONDS)
+        everybody = set(cluster.addresses)
+        wait_until(lambda: cluster.voters() == everybody, "all servers vote, with new disks too", VOTE_SECONDS)
         wait_until(self._lifts_limits, "the teacher opens the class", END_SECONDS)
-        upto = self.evidence.upto = self._fence(village)
-        wait_until(lambda: _agreed(village), "all servers at the same commit", LIVE_SECONDS)
-        batches, fenced_at = _commit(village) // DEFAULTS.flush_entries + 1, time.monotonic()
+        upto = self.evidence.upto = self._fence(cluster)
+        wait_until(lambda: _agreed(cluster), "all servers at the same commit", LIVE_SECONDS)
+        batches, fenced_at = _commit(cluster) // DEFAULTS.flush_entries + 1, time.monotonic()
         while batches > 0 or time.monotonic() < fenced_at + FENCE_SECONDS:
-            upto = self._fence(village)
+            upto = self._fence(cluster)
             batches -= len(TOPICS)
-        wait_until(lambda: _agreed(village), "all servers at the same commit", LIVE_SECONDS)
+        wait_until(lambda: _agreed(cluster), "all servers at the same commit", LIVE_SECONDS)
         wait_until(lambda: self._all_heard(upto), "all subscribers have heard all", LIVE_SECONDS)
-        self._tell("stopped in good order", village.end())
+        self._tell("stopped in good order", cluster.end())
 
     def _lifts_limits(self) -> bool:
         try:
@@ -126,14 +126,14 @@ class Soak:
         self._wanted_end = self._wanted_end or time.monotonic() + self._seconds
         return time.monotonic() > self._wanted_end or bool(self._chaos.problems)
 
-    def _begin_listening(self, village: CrashableCluster) -> None:
-        with PlainClient(self._context, village.broker) as client:
+    def _begin_listening(self, cluster: CrashableCluster) -> None:
+        with PlainClient(self._context, cluster.broker) as client:
             for author in AUTHORS:
                 client.write("login", user=author)
             for channel in CHANNELS:
                 client.write("channel", channel=channel)
             for number in range(LISTENERS):
-                listener = Listener(f"listener{number}", self._context, village.proxy, village.broker)
+                listener = Listener(f"listener{number}", self._context, cluster.proxy, cluster.broker)
                 self._listeners.append(listener)
                 for topic in TOPICS:
                     listener.follow(topic, direct=topic in AUTHORS)
@@ -145,10 +145,10 @@ class Soak:
         self.evidence.since = {topic: _say(client, topic) for topic in TOPICS}
         return all(len(listener.heard) == len(TOPICS) for listener in self._listeners)
 
-    def _begin_talking(self, village: CrashableCluster) -> None:
+    def _begin_talking(self, cluster: CrashableCluster) -> None:
         self._class.start()
         for number, kind in enumerate(Counter(CLIENTS).elements()):
-            place = (self._context, village.broker)
+            place = (self._context, cluster.broker)
             self._people.append(Person(f"{kind}{number}", kind, *place, self._seed, self._stop))
             self._people[-1].start()
 
@@ -163,10 +163,10 @@ class Soak:
         self._people = []
         self._class.join(END_SECONDS)
 
-    def _fence(self, village: CrashableCluster) -> dict[str, int]:
+    def _fence(self, cluster: CrashableCluster) -> dict[str, int]:
         """Publish once more in every topic, and return the numbers."""
         upto: dict[str, int] = {}
-        with PlainClient(self._context, village.broker, LIVE_SECONDS) as client:
+        with PlainClient(self._context, cluster.broker, LIVE_SECONDS) as client:
             wait_until(lambda: all(self._said(client, topic, upto) for topic in TOPICS), "new writes", LIVE_SECONDS)
         return upto
 
@@ -195,13 +195,13 @@ class Soak:
         for name, deliveries in evidence.deliveries.items():
             save(self.folder / f"{name}.jsonl", deliveries)
 
-    def _judge(self, village: CrashableCluster) -> None:
+    def _judge(self, cluster: CrashableCluster) -> None:
         if not self.evidence.upto:
             return
-        self.evidence.logs = {name: DiskLog(village.data(name)) for name in village.addresses}
-        self.evidence.states = {name: without_changing(read_state(village.data(name))) for name in village.addresses}
+        self.evidence.logs = {name: DiskLog(cluster.data(name)) for name in cluster.addresses}
+        self.evidence.states = {name: without_changing(read_state(cluster.data(name))) for name in cluster.addresses}
         self.violations += check(self.evidence)
-        entries = {index: entry for index, _epoch, entry in DiskLog(village.data("s1")).entries()}
+        entries = {index: entry for index, _epoch, entry in DiskLog(cluster.data("s1")).entries()}
         self.violations += map(Violation._make, judge_class(entries, self._class.operations)[:EXAMPLES_MAX])
 
     def _tell(self, rule: str, problems: list[str]) -> None:
@@ -277,14 +277,14 @@ def _has_heard(heard: dict[str, int], upto: dict[str, int]) -> bool:
     return all(heard.get(topic, 0) >= seq for topic, seq in upto.items())
 
 
-def _agreed(village: CrashableCluster) -> bool:
-    statuses = village.statuses()
+def _agreed(cluster: CrashableCluster) -> bool:
+    statuses = cluster.statuses()
     views = {(status["commit"], status["applied"], status["last"], status["digest"]) for status in statuses.values()}
-    return len(statuses) == len(village.addresses) and len(views) == 1
+    return len(statuses) == len(cluster.addresses) and len(views) == 1
 
 
-def _commit(village: CrashableCluster) -> int:
-    return max(int(status["commit"]) for status in village.statuses().values())
+def _commit(cluster: CrashableCluster) -> int:
+    return max(int(status["commit"]) for status in cluster.statuses().values())
 
 
 def soak(seconds: float, seed: int, servers: int, log: Sequence[str] = ()) -> tuple[dict[str, Any], Path | None]:

@@ -322,16 +322,16 @@ class Asked:
 
 
 def test_only_a_killed_broker_counts_as_an_outage():
-    village = Asked()
-    chaos = Chaos(village, 1)  # type: ignore[arg-type]
+    cluster = Asked()
+    chaos = Chaos(cluster, 1)  # type: ignore[arg-type]
     chaos._stop_broker()
     chaos._bring_back(float("inf"))
-    assert (village.done, chaos.outages) == (["SIGSTOP", "SIGCONT"], [])
+    assert (cluster.done, chaos.outages) == (["SIGSTOP", "SIGCONT"], [])
     chaos._stop_broker()
-    assert village.done == ["SIGSTOP", "SIGCONT"], "not again so soon"
+    assert cluster.done == ["SIGSTOP", "SIGCONT"], "not again so soon"
     chaos._kill_broker()
     chaos._bring_back(float("inf"))
-    assert village.done[2:] == ["kill broker", "start broker"]
+    assert cluster.done[2:] == ["kill broker", "start broker"]
     (outage,) = chaos.outages
     assert outage.start < outage.end
     assert chaos.held_too_long == 0

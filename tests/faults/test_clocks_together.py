@@ -7,7 +7,7 @@ import pytest
 
 from coreto.client.direct_requests import ask_direct
 from coreto.core.clocks.clock_poll import ROUND_TRIP_MAX
-from tests.support.breaking import Broken
+from tests.support.fault_harness import FaultHarness
 from tests.support.skewed import DRIFTS, LIE_SECONDS, SKEWS, Skewed
 from tests.support.truth import TOGETHER, liars
 
@@ -18,9 +18,9 @@ LIES = 3
 
 
 @pytest.fixture
-def skewed(broken: Broken) -> Skewed:
+def skewed(harness: FaultHarness) -> Skewed:
     """A cluster whose clocks can be set wrong."""
-    return Skewed(broken)
+    return Skewed(harness)
 
 
 def stay_together(skewed: Skewed, seconds: float, names: tuple[str, ...] = ()) -> None:
@@ -72,8 +72,8 @@ def test_measured_clock_errors_match_the_faults_and_corrections(skewed: Skewed):
     """The values that the other tests use must equal what the clocks really show."""
     skewed.set_wrong(SKEWS, DRIFTS)
     skewed.wait_rounds(1)
-    for name, address in skewed.broken.servers.items():
-        answer = ask_direct(skewed.broken.cluster.context, address, "clock")
+    for name, address in skewed.harness.servers.items():
+        answer = ask_direct(skewed.harness.cluster.context, address, "clock")
         shown, known = answer.clock_offset("time"), skewed.truth().clocks[name].error(time.time())
         assert shown is not None
         assert abs(shown - known) <= TOGETHER + min(answer.round_trip, ROUND_TRIP_MAX)

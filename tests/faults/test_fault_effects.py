@@ -9,7 +9,7 @@ import pytest
 from coreto.faults.active import describe_active_faults
 from coreto.faults.links import AnyLinkFault, Delay, Drop, Duplicate, Heal, Inject, Partition, Reorder
 from coreto.journal.events import Received, Sent
-from tests.support.breaking import Broken, breaking
+from tests.support.fault_harness import FaultHarness, fault_harness
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
@@ -25,10 +25,10 @@ SECONDS = 20.0
 class Way:
     """The appends from the coordinator to one follower."""
 
-    def __init__(self, broken: Broken) -> None:
-        self.broken = broken
-        self.source = broken.coordinator()
-        self.target, self.other = (name for name in broken.servers if name != self.source)
+    def __init__(self, harness: FaultHarness) -> None:
+        self.harness = harness
+        self.source = harness.coordinator()
+        self.target, self.other = (name for name in harness.servers if name != self.source)
         self.since = time.time()
 
     def begin(self) -> None:
@@ -38,7 +38,7 @@ class Way:
     def ends(self, target: str = "") -> tuple[list[Sent], list[Received]]:
         """Return the messages sent since then, and those that arrived."""
         target = target or self.target
-        events = self.broken.control.events(traffic=True)
+        events = self.harness.control.events(traffic=True)
         sent = [e for e in events if isinstance(e, Sent) and (e.lane, e.peer, e.kind) == (self.source, target, KIND)]
         sent = [event for event in sent if event.time > self.since]
         names = {event.message for event in sent}
@@ -53,11 +53,11 @@ class Way:
 
 
 @pytest.fixture
-def chatty(kind: str) -> Iterator[Broken]:
+def chatty(kind: str) -> Iterator[FaultHarness]:
     """A cluster whose journal holds every message."""
-    with breaking(kind, detailed=True) as broken:
-        broken.write()
-        yield broken
+    with fault_harness(kind, detailed=True) as harness:
+        harness.write()
+        yield harness
 
 
 def are_lost(way: Way) -> bool:
@@ -111,7 +111,7 @@ EFFECTS: dict[str, tuple[Callable[[str], Faults], Callable[[Way], bool]]] = {
 
 @pytest.mark.nightly("CI sees the effect of each fault in effects/test_effects.py")
 @pytest.mark.timeout(300)
-def test_each_fault_affects_one_kind_of_message_in_one_direction_until_it_is_healed(chatty: Broken):
+def test_each_fault_affects_one_kind_of_message_in_one_direction_until_it_is_healed(chatty: FaultHarness):
     for name, (read, is_so) in EFFECTS.items():
         way = Way(chatty)
         chatty.do(Inject(read(f"{way.source} -> {way.target}")))

@@ -4,7 +4,7 @@ import pytest
 
 from coreto.client.errors import ClientError
 from coreto.faults.roles import FillDisk, Kill, KillPoint, Pause, Restart, Resume, SlowDisk
-from tests.support.breaking import Broken, breaking
+from tests.support.fault_harness import FaultHarness, fault_harness
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
@@ -13,101 +13,103 @@ CUTS: list[KillPoint] = ["before-persist", "after-persist", "mid-batch"]
 BEHIND_THE_BROKER = ["reference", "proxy", "view-text", "s1", "s2", "s3"]
 
 
-def test_every_role_can_be_killed_and_restarted(broken: Broken):
+def test_every_role_can_be_killed_and_restarted(harness: FaultHarness):
     for name in BEHIND_THE_BROKER:
-        broken.do(Kill(name))
-        assert broken.state(name).state == "killed"
-        broken.write()
-        broken.do(Restart(name))
-        assert broken.state(name).state == "running"
-        broken.write()
-    broken.do(Kill("broker"))
-    broken.do(Restart("broker"))
-    broken.write()
-    broken.wait_settled()
-    assert broken.crashed_roles() == []
+        harness.do(Kill(name))
+        assert harness.state(name).state == "killed"
+        harness.write()
+        harness.do(Restart(name))
+        assert harness.state(name).state == "running"
+        harness.write()
+    harness.do(Kill("broker"))
+    harness.do(Restart("broker"))
+    harness.write()
+    harness.wait_settled()
+    assert harness.crashed_roles() == []
 
 
-def test_every_role_can_be_paused_and_resumed(broken: Broken):
+def test_every_role_can_be_paused_and_resumed(harness: FaultHarness):
     for name in [*BEHIND_THE_BROKER, "broker"]:
-        broken.do(Pause(name))
-        assert broken.state(name).state == "paused"
+        harness.do(Pause(name))
+        assert harness.state(name).state == "paused"
         if name != "broker":
-            broken.write()
-        broken.do(Resume(name))
-        broken.write()
-    broken.wait_settled()
-    assert broken.said == []
+            harness.write()
+        harness.do(Resume(name))
+        harness.write()
+    harness.wait_settled()
+    assert harness.notices == []
 
 
-def test_paused_server_does_not_answer(broken: Broken, monkeypatch):
-    broken.do(Pause("s1"))
+def test_paused_server_does_not_answer(harness: FaultHarness, monkeypatch):
+    harness.do(Pause("s1"))
     with monkeypatch.context() as impatient:
         impatient.setattr("coreto.client.direct_requests.ANSWER_MS", 300)
         with pytest.raises(ClientError):
-            broken.ask("s1", "status")
-    broken.do(Resume("s1"))
-    assert broken.ask("s1", "status")["name"] == "s1"
+            harness.ask("s1", "status")
+    harness.do(Resume("s1"))
+    assert harness.ask("s1", "status")["name"] == "s1"
 
 
-def test_acknowledged_writes_survive_if_the_coordinator_is_killed_at_any_kill_point(broken: Broken):
+def test_acknowledged_writes_survive_if_the_coordinator_is_killed_at_any_kill_point(harness: FaultHarness):
     for cut in CUTS:
-        victim = broken.coordinator()
-        broken.do(Kill(victim, cut))
-        assert broken.state(victim).faults == (Kill(victim, cut),)
-        broken.write()
-        wait_until(lambda: broken.state(victim).state == "killed", f"{victim} died {cut}")  # noqa: B023 -- used immediately
-        broken.do(Restart(victim))
-        broken.write()
-    broken.wait_settled()
-    assert broken.crashed_roles() == []
+        victim = harness.coordinator()
+        harness.do(Kill(victim, cut))
+        assert harness.state(victim).faults == (Kill(victim, cut),)
+        harness.write()
+        wait_until(lambda: harness.state(victim).state == "killed", f"{victim} died {cut}")  # noqa: B023 -- used immediately
+        harness.do(Restart(victim))
+        harness.write()
+    harness.wait_settled()
+    assert harness.crashed_roles() == []
 
 
-def test_follower_can_be_killed_at_each_kill_point(broken: Broken):
+def test_follower_can_be_killed_at_each_kill_point(harness: FaultHarness):
     for cut in CUTS:
-        victim = next(name for name in broken.servers if name != broken.coordinator())
-        broken.do(Kill(victim, cut))
-        broken.write()
-        wait_until(lambda: broken.state(victim).state == "killed", f"{victim} died {cut}")  # noqa: B023 -- used immediately
-        broken.do(Restart(victim))
-    broken.wait_settled()
+        victim = next(name for name in harness.servers if name != harness.coordinator())
+        harness.do(Kill(victim, cut))
+        harness.write()
+        wait_until(lambda: harness.state(victim).state == "killed", f"{victim} died {cut}")  # noqa: B023 -- used immediately
+        harness.do(Restart(victim))
+    harness.wait_settled()
 
 
-def test_server_halted_by_a_full_disk_can_be_restarted(broken: Broken):
-    victim = broken.coordinator()
-    broken.do(FillDisk(victim))
-    broken.write()
-    wait_until(lambda: broken.state(victim).state == "down", "it halts")
-    assert any("full" in sentence for sentence in broken.said)
-    broken.do(Restart(victim))
-    broken.wait_settled()
+def test_server_halted_by_a_full_disk_can_be_restarted(harness: FaultHarness):
+    victim = harness.coordinator()
+    harness.do(FillDisk(victim))
+    harness.write()
+    wait_until(lambda: harness.state(victim).state == "down", "it halts")
+    assert any("full" in sentence for sentence in harness.notices)
+    harness.do(Restart(victim))
+    harness.wait_settled()
 
 
-def test_slow_disk_of_one_follower_does_not_delay_writes(broken: Broken):
-    follower = next(name for name in broken.servers if name != broken.coordinator())
-    broken.do(SlowDisk(follower, 0.3))
+def test_slow_disk_of_one_follower_does_not_delay_writes(harness: FaultHarness):
+    follower = next(name for name in harness.servers if name != harness.coordinator())
+    harness.do(SlowDisk(follower, 0.3))
     for _ in range(3):
-        broken.write()
-    broken.do(SlowDisk(follower, 0.0))
-    broken.wait_settled()
+        harness.write()
+    harness.do(SlowDisk(follower, 0.0))
+    harness.wait_settled()
 
 
-def test_server_restarted_with_a_blank_disk_votes_again(broken: Broken):
-    victim = broken.coordinator()
-    other = next(name for name in broken.servers if name != victim)
-    broken.write()
-    broken.do(Restart(victim, blank_disk=True))
-    broken.write()
+def test_server_restarted_with_a_blank_disk_votes_again(harness: FaultHarness):
+    victim = harness.coordinator()
+    other = next(name for name in harness.servers if name != victim)
+    harness.write()
+    harness.do(Restart(victim, blank_disk=True))
+    harness.write()
 
     def is_back() -> bool:
-        members = broken.ask(other, "members")
-        return sorted(members["voters"]) == sorted(broken.servers) and broken.ask(victim, "status")["role"] != "learner"
+        members = harness.ask(other, "members")
+        return (
+            sorted(members["voters"]) == sorted(harness.servers) and harness.ask(victim, "status")["role"] != "learner"
+        )
 
     wait_until(is_back, "the new replica votes")
-    broken.wait_settled()
+    harness.wait_settled()
 
 
 def test_cluster_with_paused_roles_stops_in_time(kind: str):
-    with breaking(kind) as broken:
+    with fault_harness(kind) as harness:
         for name in [*BEHIND_THE_BROKER, "broker"]:
-            broken.do(Pause(name))
+            harness.do(Pause(name))

@@ -8,7 +8,7 @@ import pytest
 
 from coreto.faults.links import Heal
 from coreto.faults.roles import Kill, Pause, Restart, Resume
-from tests.support.breaking import Broken
+from tests.support.fault_harness import FaultHarness
 from tests.support.running import held
 from tests.support.waiting import wait_until
 
@@ -46,33 +46,33 @@ def _parent(entry: Path) -> int:
         return 0
 
 
-def suffer(broken: Broken) -> None:
+def inject_faults(harness: FaultHarness) -> None:
     """Kill and restart, pause, cut off and heal every role once."""
     for name in ROLES:
-        broken.do(Kill(name))
-        broken.do(Restart(name))
-        broken.do(Pause(name))
-        broken.do(Resume(name))
-        others = [other for other in broken.servers if other != name]
-        broken.cut(name, ",".join(others)) if name in broken.servers else broken.cut(name, *broken.servers)
-        broken.do(Heal())
-        broken.write()
-    broken.wait_settled()
+        harness.do(Kill(name))
+        harness.do(Restart(name))
+        harness.do(Pause(name))
+        harness.do(Resume(name))
+        others = [other for other in harness.servers if other != name]
+        harness.cut(name, ",".join(others)) if name in harness.servers else harness.cut(name, *harness.servers)
+        harness.do(Heal())
+        harness.write()
+    harness.wait_settled()
 
 
 @pytest.mark.timeout(1200)
 @pytest.mark.skipif(not Path("/proc/self/statm").exists(), reason="counts what Linux tells")
-def test_twenty_runs_with_faults_leave_no_threads_files_or_processes_behind(broken: Broken):
-    broken.cut("view-text", "proxy")
-    broken.do(Heal())
+def test_twenty_runs_with_faults_leave_no_threads_files_or_processes_behind(harness: FaultHarness):
+    harness.cut("view-text", "proxy")
+    harness.do(Heal())
     for _ in range(WARM):
-        suffer(broken)
+        inject_faults(harness)
     threads, files = held()
     started, size = children(), memory()
     for _ in range(ROUNDS):
-        suffer(broken)
+        inject_faults(harness)
     wait_until(lambda: held()[0] == threads, "threads are as before")
     wait_until(lambda: held()[1].total() <= files.total() + SLACK, f"sockets and files are as before: {files}")
     assert children() == started
     assert memory() - size < GROWTH_MAX
-    assert broken.crashed_roles() == []
+    assert harness.crashed_roles() == []

@@ -6,7 +6,7 @@ from coreto.client.chat import NetworkChat
 from coreto.faults.links import Delay, Inject
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.session import ChatSession
-from tests.support.breaking import Broken
+from tests.support.fault_harness import FaultHarness
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
@@ -15,15 +15,15 @@ NEWCOMERS = 12
 LATE_SECONDS = 0.3
 
 
-def seen_by_newcomer(broken: Broken, name: str) -> list[str]:
+def seen_by_newcomer(harness: FaultHarness, name: str) -> list[str]:
     """Log in, receive one direct message, and return the received texts."""
-    places = broken.cluster
+    places = harness.cluster
     chat = NetworkChat(broker=places.broker, proxy=places.proxy, reference=places.reference, context=places.context)
     seen: list[str] = []
     try:
         session = ChatSession(chat)
         execute(session, f"/login {name}")
-        broken.client.message("bia", name, "oi")
+        harness.client.message("bia", name, "oi")
 
         def has_seen() -> bool:
             seen.extend(spoken.message for spoken in session.take_received())
@@ -35,10 +35,10 @@ def seen_by_newcomer(broken: Broken, name: str) -> list[str]:
     return seen
 
 
-def test_new_users_see_a_direct_message_sent_right_after_their_first_login(broken: Broken):
-    leads = broken.coordinator()
-    late = next(name for name in broken.servers if name != leads)
-    broken.do(Inject((Delay(leads, late, seconds=LATE_SECONDS),)))
-    broken.client.login("bia")
+def test_new_users_see_a_direct_message_sent_right_after_their_first_login(harness: FaultHarness):
+    leads = harness.coordinator()
+    late = next(name for name in harness.servers if name != leads)
+    harness.do(Inject((Delay(leads, late, seconds=LATE_SECONDS),)))
+    harness.client.login("bia")
     for number in range(NEWCOMERS):
-        assert seen_by_newcomer(broken, f"novato-{number}") == ["oi"]
+        assert seen_by_newcomer(harness, f"novato-{number}") == ["oi"]

@@ -6,16 +6,16 @@ import pytest
 
 from coreto.client.errors import RefusedError
 from coreto.faults.links import AnyLinkFault, Delay, Drop, Duplicate, Heal, Inject, Partition, Reorder
-from tests.support.breaking import Broken
+from tests.support.fault_harness import FaultHarness
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
 
-def refusal(broken: Broken, server: str) -> str:
+def refusal(harness: FaultHarness, server: str) -> str:
     """Return the error code of a refused write, empty for success."""
     try:
-        broken.ask(server, "login", user="late")
+        harness.ask(server, "login", user="late")
     except RefusedError as error:
         return error.code
     return ""
@@ -39,59 +39,59 @@ def with_effects(*effects):
     return pytest.mark.parametrize(("kind", "effect"), cases)
 
 
-def test_isolated_coordinator_is_replaced(broken: Broken):
-    broken.write()
-    old = broken.coordinator()
-    others = [name for name in broken.servers if name != old]
-    broken.cut(old, ",".join(others))
-    wait_until(lambda: broken.coordinator() in others, "a new coordinator is elected", 30.0)
-    wait_until(lambda: refusal(broken, old) == "no_quorum", "the minority refuses writes", 30.0)
+def test_isolated_coordinator_is_replaced(harness: FaultHarness):
+    harness.write()
+    old = harness.coordinator()
+    others = [name for name in harness.servers if name != old]
+    harness.cut(old, ",".join(others))
+    wait_until(lambda: harness.coordinator() in others, "a new coordinator is elected", 30.0)
+    wait_until(lambda: refusal(harness, old) == "no_quorum", "the minority refuses writes", 30.0)
     for _ in range(5):
-        broken.write()
-    broken.do(Heal())
-    broken.wait_settled()
+        harness.write()
+    harness.do(Heal())
+    harness.wait_settled()
 
 
-def test_writes_succeed_while_messages_from_the_coordinator_do_not_reach_its_followers(broken: Broken):
-    old = broken.coordinator()
-    for name in broken.servers:
+def test_writes_succeed_while_messages_from_the_coordinator_do_not_reach_its_followers(harness: FaultHarness):
+    old = harness.coordinator()
+    for name in harness.servers:
         if name != old:
-            broken.do(Inject((Partition(old, name),)))
-    broken.write()
-    broken.do(Heal())
-    broken.wait_settled()
+            harness.do(Inject((Partition(old, name),)))
+    harness.write()
+    harness.do(Heal())
+    harness.wait_settled()
 
 
-def test_writes_succeed_while_the_coordinator_is_cut_off_from_the_broker(broken: Broken):
-    old = broken.coordinator()
-    broken.cut(old, "broker")
-    broken.write()
-    broken.do(Heal())
-    broken.wait_settled()
+def test_writes_succeed_while_the_coordinator_is_cut_off_from_the_broker(harness: FaultHarness):
+    old = harness.coordinator()
+    harness.cut(old, "broker")
+    harness.write()
+    harness.do(Heal())
+    harness.wait_settled()
 
 
 @with_effects("delay", "duplicate", "reorder", "drop")
-def test_acknowledged_writes_survive_unreliable_links(broken: Broken, effect):
-    broken.do(Inject(tuple(bad(effect, a, b) for a, b in itertools.permutations(["broker", *broken.servers], 2))))
+def test_acknowledged_writes_survive_unreliable_links(harness: FaultHarness, effect):
+    harness.do(Inject(tuple(bad(effect, a, b) for a, b in itertools.permutations(["broker", *harness.servers], 2))))
     for _ in range(10):
-        broken.write()
-    broken.do(Heal())
-    broken.wait_settled()
-    users = broken.client.users()
+        harness.write()
+    harness.do(Heal())
+    harness.wait_settled()
+    users = harness.client.users()
     assert len(users) == len(set(users))
 
 
-def test_fault_for_one_kind_of_message_does_not_affect_other_kinds(broken: Broken):
-    old = broken.coordinator()
-    followers = [name for name in broken.servers if name != old]
-    broken.do(Inject(tuple(Partition(old, name, kind="call") for name in followers)))
-    broken.write()
-    assert broken.coordinator() == old
+def test_fault_for_one_kind_of_message_does_not_affect_other_kinds(harness: FaultHarness):
+    old = harness.coordinator()
+    followers = [name for name in harness.servers if name != old]
+    harness.do(Inject(tuple(Partition(old, name, kind="call") for name in followers)))
+    harness.write()
+    assert harness.coordinator() == old
 
 
 @with_effects("delay", "duplicate", "drop")
-def test_faults_can_affect_messages_of_clients(broken: Broken, effect):
-    broken.do(Inject((bad(effect, "clients", "broker"), bad(effect, "broker", "clients"))))
+def test_faults_can_affect_messages_of_clients(harness: FaultHarness, effect):
+    harness.do(Inject((bad(effect, "clients", "broker"), bad(effect, "broker", "clients"))))
     for _ in range(5):
-        broken.write()
-    assert set(broken.client.users()) == broken.acknowledged
+        harness.write()
+    assert set(harness.client.users()) == harness.acknowledged

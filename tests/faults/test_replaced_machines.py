@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.net.sockets import make_context
-from tests.faults.village import CrashableCluster
+from tests.faults.crashable_cluster import CrashableCluster
 from tests.support.plain import PlainClient
 from tests.support.waiting import wait_until
 
@@ -17,32 +17,32 @@ VOTE_SECONDS = 60.0
 def test_cluster_survives_two_replacements_of_all_machines_and_accepts_a_new_learner(tmp_path):
     context = make_context()
     texts = []
-    with CrashableCluster(tmp_path, context, servers=3) as village, PlainClient(context, village.broker) as client:
+    with CrashableCluster(tmp_path, context, servers=3) as cluster, PlainClient(context, cluster.broker) as client:
         client.write("login", user="ana")
         client.write("channel", channel="geral")
         for number in range(ROUNDS):
-            for name in list(village.addresses):
+            for name in list(cluster.addresses):
                 texts.append(f"before replacement {number} of {name}")
                 client.write("publish", user="ana", channel="geral", message=texts[-1])
-                village.kill(name)
-                village.remove_disk(name)
-                village.forget_genesis(name)
-                village.start(name)
-                wait_until(lambda: _is_whole(village), f"{name} votes again, and its old disk no longer", VOTE_SECONDS)
+                cluster.kill(name)
+                cluster.remove_disk(name)
+                cluster.forget_genesis(name)
+                cluster.start(name)
+                wait_until(lambda: _is_whole(cluster), f"{name} votes again, and its old disk no longer", VOTE_SECONDS)
 
-        village.add_server("s4")
-        village.start("s4")
-        wait_until(lambda: village.statuses().get("s4", {}).get("role") == "learner", "s4 copies the log", VOTE_SECONDS)
+        cluster.add_server("s4")
+        cluster.start("s4")
+        wait_until(lambda: cluster.statuses().get("s4", {}).get("role") == "learner", "s4 copies the log", VOTE_SECONDS)
         index = client.write("publish", user="ana", channel="geral", message="the last")["index"]
-        for address in village.addresses.values():
+        for address in cluster.addresses.values():
             with PlainClient(context, address) as server:
                 rows = server.ask("history", channel="geral", min_index=index)["messages"]
                 assert [row["message"] for row in rows] == [*texts, "the last"]
-        assert village.end() == []
+        assert cluster.end() == []
     context.destroy(linger=0)
 
 
-def _is_whole(village: CrashableCluster) -> bool:
+def _is_whole(cluster: CrashableCluster) -> bool:
     """Whether three servers vote, and all of them know that no other disk does."""
-    voting = [status for status in village.statuses().values() if status.get("role") not in (None, "learner")]
+    voting = [status for status in cluster.statuses().values() if status.get("role") not in (None, "learner")]
     return [sorted(status["voters"]) for status in voting] == [["s1", "s2", "s3"]] * 3

@@ -14,7 +14,7 @@ from coreto.core.settings import DEFAULTS
 from coreto.faults.roles import Kill, Pause, Restart, Resume
 from coreto.prompt.cluster.health import check_health
 from coreto.prompt.session import ChatSession
-from tests.support.breaking import SETTLED_SECONDS, Broken
+from tests.support.fault_harness import SETTLED_SECONDS, FaultHarness
 from tests.support.plain import PlainClient
 from tests.support.waiting import wait_until
 
@@ -23,8 +23,8 @@ pytestmark = pytest.mark.processes
 IMPATIENT = msgspec.structs.replace(DEFAULTS, client_deadline=1.0)
 
 
-def chat_of(broken):
-    cluster = broken.cluster
+def chat_of(harness):
+    cluster = harness.cluster
     return closing(NetworkChat(broker=cluster.broker, proxy=cluster.proxy, reference=cluster.reference))
 
 
@@ -50,8 +50,8 @@ class Writer(threading.Thread):
         wait_until(lambda: len(self.stored) >= goal and bool(self.client.entrance) == is_direct, what, SETTLED_SECONDS)
 
 
-def test_messages_are_stored_and_shown_once_in_order_whichever_role_dies(broken: Broken):
-    with Client(broken.cluster.broker) as client, chat_of(broken) as reader:
+def test_messages_are_stored_and_shown_once_in_order_whichever_role_dies(harness: FaultHarness):
+    with Client(harness.cluster.broker) as client, chat_of(harness) as reader:
         client.login("ana")
         client.create_channel("geral")
         reader.follow("geral", after=0)
@@ -63,11 +63,11 @@ def test_messages_are_stored_and_shown_once_in_order_whichever_role_dies(broken:
 
         writer.start()
         try:
-            for name in ("broker", "proxy", broken.coordinator(), "reference"):
-                broken.do(Kill(name))
+            for name in ("broker", "proxy", harness.coordinator(), "reference"):
+                harness.do(Kill(name))
                 writer.wait_for_more(f"writes without {name}", is_direct=True)
                 wait_shown(f"messages without {name}")
-            broken.do(Restart("broker"))
+            harness.do(Restart("broker"))
             writer.wait_for_more("writes through the broker again", is_direct=False)
         finally:
             writer.ended.set()
@@ -77,52 +77,52 @@ def test_messages_are_stored_and_shown_once_in_order_whichever_role_dies(broken:
     assert [item.message for item in shown] == writer.stored
 
 
-def test_prompt_that_starts_without_the_broker_works_and_says_what_is_wrong(broken: Broken):
-    broken.coordinator()
-    with chat_of(broken) as chat:
+def test_prompt_that_starts_without_the_broker_works_and_says_what_is_wrong(harness: FaultHarness):
+    harness.coordinator()
+    with chat_of(harness) as chat:
         wait_until(lambda: len(chat.check_cluster().observations.listed or ()) == 3, "the reference lists all servers")
-    broken.do(Kill("broker"))
-    with chat_of(broken) as chat:
+    harness.do(Kill("broker"))
+    with chat_of(harness) as chat:
         assert chat.login("ana")["status"] == "sucesso"
         # It leaves the first server that it has found if the coordinator is another one.
-        wait_until(lambda: chat.users() and chat.entrance in broken.servers, "it enters at a server")
+        wait_until(lambda: chat.users() and chat.entrance in harness.servers, "it enters at a server")
         with pytest.raises(RefusedError) as caught:
             chat.publish("ana", "nowhere", "oi")
         assert caught.value.rule == "channel_unknown", "nothing was lost, so nothing is in doubt"
         assert check_health(ChatSession(chat)).problems[0].startswith("the broker is not responding")
-        broken.do(Restart("broker"))
+        harness.do(Restart("broker"))
         wait_until(lambda: check_health(ChatSession(chat)).problems == (), "the servers have greeted the new broker")
 
 
-def test_idle_chat_learns_servers_from_its_status_line(broken: Broken):
-    with chat_of(broken) as chat:
+def test_idle_chat_learns_servers_from_its_status_line(harness: FaultHarness):
+    with chat_of(harness) as chat:
         chat.check_cluster()
-        broken.do(Kill("reference"))
-        broken.do(Kill("broker"))
+        harness.do(Kill("reference"))
+        harness.do(Kill("broker"))
         assert chat.login("ana")["status"] == "sucesso"
 
 
-def test_client_bypasses_a_paused_broker_and_its_write_is_stored_once(broken: Broken):
-    with Client(broken.cluster.broker) as client:
+def test_client_bypasses_a_paused_broker_and_its_write_is_stored_once(harness: FaultHarness):
+    with Client(harness.cluster.broker) as client:
         client.login("ana")
         client.create_channel("geral")
-        broken.do(Pause("broker"))
+        harness.do(Pause("broker"))
         client.publish("ana", "geral", "once")
         assert client.entrance
-        broken.do(Resume("broker"))
+        harness.do(Resume("broker"))
         wait_until(lambda: client.users() and not client.entrance, "the client is back", SETTLED_SECONDS)
         client.publish("ana", "geral", "last")
         assert [item.message for item in client.history(channel="geral")] == ["once", "last"]
 
 
-def test_client_can_choose_the_coordinator_or_only_the_broker(broken: Broken):
-    address = broken.cluster.broker
+def test_client_can_choose_the_coordinator_or_only_the_broker(harness: FaultHarness):
+    address = harness.cluster.broker
     with Client(address, through="server") as direct, Client(address, through="broker", settings=IMPATIENT) as held:
-        wait_until(lambda: direct.login("ana") and direct.entrance == broken.coordinator(), "it is at the coordinator")
-        with PlainClient(broken.cluster.context, address) as plain:
+        wait_until(lambda: direct.login("ana") and direct.entrance == harness.coordinator(), "it is at the coordinator")
+        with PlainClient(harness.cluster.context, address) as plain:
             assert "entrances" not in plain.write("login", user="bia")
-            assert plain.write("login", user="bia", entrances=True)["entrances"]["servers"] == broken.servers
-        broken.do(Kill("broker"))
+            assert plain.write("login", user="bia", entrances=True)["entrances"]["servers"] == harness.servers
+        harness.do(Kill("broker"))
         assert direct.users() == ["ana", "bia"]
         with pytest.raises(ClientError):
             held.login("caio")

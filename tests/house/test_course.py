@@ -51,6 +51,6 @@ def test_prompt_commands_of_the_course_page_succeed():
 
 
 @pytest.mark.parametrize("command", re.findall(r"`coreto ((?:bot|admin) [^`]*)`", COURSE))
-def test_shell_command_of_the_course_page_succeeds(cluster, call, command):
-    finished = call(*command.split(), "--base-port", cluster.base_port)
+def test_shell_command_of_the_course_page_succeeds(cluster, run_cli, command):
+    finished = run_cli(*command.split(), "--base-port", cluster.base_port)
     assert finished.returncode == 0, finished

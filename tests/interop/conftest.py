@@ -30,8 +30,8 @@ def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
             yield running
             assert running.end() == 0
         return
-    with ProcessCluster(folder, has_views=True) as village:
-        wait_until(village.coordinator, "a coordinator", FORMED_SECONDS)
-        servers = [Server(row["name"], row["rank"], row["addr"]) for row in village.listed()]
-        village.start("bot", "bot", "--broker", village.frontend, "--rate", "1")
-        yield Meeting(village.frontend, village.xpub, servers)
+    with ProcessCluster(folder, has_views=True) as process_cluster:
+        wait_until(process_cluster.coordinator, "a coordinator", FORMED_SECONDS)
+        servers = [Server(row["name"], row["rank"], row["addr"]) for row in process_cluster.listed()]
+        process_cluster.start("bot", "bot", "--broker", process_cluster.frontend, "--rate", "1")
+        yield Meeting(process_cluster.frontend, process_cluster.xpub, servers)

@@ -177,8 +177,8 @@ def test_starter_programs_pass_coreto_check(commands, tmp_path, kind, part):
 
 
 @pytest.mark.parametrize(("first", "second"), PAIRS)
-def test_two_starter_clients_exchange_messages(talk, fresh, first, second):
-    channel, ana, bia = fresh("praça"), fresh("ana"), fresh("bia")
+def test_two_starter_clients_exchange_messages(talk, unique_name, first, second):
+    channel, ana, bia = unique_name("praça"), unique_name("ana"), unique_name("bia")
     one, other = talk(first, ana, channel), talk(second, bia, channel)
     one.say("oi, pessoal")
     for talker in (one, other):
@@ -195,13 +195,13 @@ def test_two_starter_clients_exchange_messages(talk, fresh, first, second):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_client_started_later_shows_earlier_messages(talk, fresh, client, kind):
-    channel, user = fresh("praça"), fresh("caio")
+def test_client_started_later_shows_earlier_messages(talk, unique_name, client, kind):
+    channel, user = unique_name("praça"), unique_name("caio")
     client.write("login", user=user)
     client.write("channel", channel=channel)
     for number in range(12):
         client.write("publish", user=user, channel=channel, message=f"antes {number}")
-    late = talk(kind, fresh("dora"), channel)
+    late = talk(kind, unique_name("dora"), channel)
     late.hears(f"{channel} {user}: antes 11")
     assert len(late.lines) == 10
     client.write("publish", user=user, channel=channel, message="agora\nem duas linhas")
@@ -210,17 +210,17 @@ def test_client_started_later_shows_earlier_messages(talk, fresh, client, kind):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_starter_client_shows_an_error_for_a_message_to_an_unknown_user(talk, fresh, kind):
-    talker = talk(kind, fresh("ana"), fresh("praça"))
-    nobody = fresh("ninguém")
+def test_starter_client_shows_an_error_for_a_message_to_an_unknown_user(talk, unique_name, kind):
+    talker = talk(kind, unique_name("ana"), unique_name("praça"))
+    nobody = unique_name("ninguém")
     talker.say(f"@{nobody} oi")
     wait_until(lambda: any(line.startswith("! ") and nobody in line for line in talker.lines), "a sentence")
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_malformed_publications_do_not_stop_a_client(talk, fresh, context, kind):
+def test_malformed_publications_do_not_stop_a_client(talk, unique_name, context, kind):
     """Anybody can publish anything. Here a proxy that belongs to the test sends it."""
-    channel, user, address = fresh("praça"), fresh("ana"), free_address()
+    channel, user, address = unique_name("praça"), unique_name("ana"), free_address()
     topic = channel.encode()
     bodies = [b"oi", b"\xc1", b"\xdd\x7f\xff\xff\xff", b"", msgpack.packb({"clock": "x", "data": {"clock": 1.5}})]
     with bound_socket(context, zmq.XPUB, [address], "--xpub") as proxy:
@@ -266,20 +266,20 @@ def both_wrote(folder, name):
 )
 def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(commands, tmp_path, context, kind):
     servers = free_address()
-    with ProcessCluster(tmp_path, ()) as village:
-        village.roles["broker"].end()
-        places = ["--frontend", village.frontend, "--foreign-servers", "--foreign-backend", servers]
-        village.start("broker", "broker", *places).wait_said("is listening on")
+    with ProcessCluster(tmp_path, ()) as process_cluster:
+        process_cluster.roles["broker"].end()
+        places = ["--frontend", process_cluster.frontend, "--foreign-servers", "--foreign-backend", servers]
+        process_cluster.start("broker", "broker", *places).wait_said("is listening on")
 
         def start(name):
-            command = [*commands(kind, "server"), name, servers, village.xsub, village.reference]
+            command = [*commands(kind, "server"), name, servers, process_cluster.xsub, process_cluster.reference]
             return Role(tmp_path, name, command=command, cwd=tmp_path)
 
         running = [start("server-a"), start("server-b")]
         try:
             for role in running:
                 wait_until(partial(has_rank, role), f"{role.name} runs", 60.0)
-            with PlainClient(context, village.frontend) as client:
+            with PlainClient(context, process_cluster.frontend) as client:
                 client.write("login", user="ana")
                 wait_until(lambda: are_in_step(client) and are_in_step(client), "they know each other")
                 client.write("channel", channel="geral")
@@ -288,7 +288,7 @@ def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(comm
                     wait_until(partial(both_have, client, service, stored), f"both have {stored}")
                     # If one was slow to reach the broker, the other has given every answer so far.
                     wait_until(partial(both_wrote, tmp_path, stored), f"both wrote {stored}")
-                with Subscriber(context, village.xpub, "geral").tune_in(client) as subscriber:
+                with Subscriber(context, process_cluster.xpub, "geral").tune_in(client) as subscriber:
                     client.write("publish", user="ana", channel="geral", message="olá")
                     (heard,) = subscriber.wait_for(1)
                 assert (heard.topic, heard.body["data"]["message"]) == ("geral", "olá")
@@ -315,8 +315,11 @@ def test_go_server_answers_while_signals_interrupt_its_threads(commands, tmp_pat
                 for thread in Path(f"/proc/{server.process.pid}/task").iterdir():
                     os.kill(int(thread.name), signal.SIGURG)
 
-    with ProcessCluster(tmp_path, ()) as village, bound_socket(context, zmq.DEALER, [address], "--backend") as broker:
-        command = [*commands("go", "server"), "a", address, village.xsub, village.reference]
+    with (
+        ProcessCluster(tmp_path, ()) as process_cluster,
+        bound_socket(context, zmq.DEALER, [address], "--backend") as broker,
+    ):
+        command = [*commands("go", "server"), "a", address, process_cluster.xsub, process_cluster.reference]
         with closing(Role(tmp_path, "a", command=command, cwd=tmp_path)) as server, ThreadPoolExecutor() as pool:
             wait_until(partial(broker.poll, 0, zmq.POLLOUT), "it has connected")
             pool.submit(interrupt)

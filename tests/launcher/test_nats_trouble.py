@@ -33,9 +33,9 @@ with_nats = needs("nats-server")
 further_trouble = pytest.mark.nightly("waits for deadlines; CI has an older stream, a removed message and a lost NATS")
 
 
-def after_following(call, data, commands):
+def after_following(run_cli, data, commands):
     """Run the advised commands; return the history of the next start, and what the commands said."""
-    said = "".join(follow(call, command).stderr for command in commands)
+    said = "".join(follow(run_cli, command).stderr for command in commands)
     with chat(data, servers=1) as again:
         return again.history(), said
 
@@ -69,12 +69,12 @@ def test_outdated_stream_blocks_writes_until_the_current_one_returns(nats, data)
         one.wait_told("is working again")
         one.write("new")
         assert one.history() == ["old", "old too", "acknowledged", "new"]
-        assert "reset" not in " ".join(one.said)
+        assert "reset" not in " ".join(one.notices)
 
 
 @further_trouble
 @with_nats
-def test_cluster_refuses_an_outdated_stream_and_recovers_from_server_files(nats, data, call):
+def test_cluster_refuses_an_outdated_stream_and_recovers_from_server_files(nats, data, run_cli):
     with chat(data, nats.url) as one:
         one.write("old")
         one.control.ask(Kill("s3"))
@@ -85,9 +85,9 @@ def test_cluster_refuses_an_outdated_stream_and_recovers_from_server_files(nats,
         wait_until(lambda: _has_stored(one, "s2", b"acknowledged"), "s2 has written its log", SECONDS)
     nats.restore(older)
     commands = advised(refusal(data), "NATS has lost messages, or runs on an older copy", FOLDER=data)
-    kept = call("reset", "s1", "s2", "--yes", "--data", data).stderr
+    kept = run_cli("reset", "s1", "s2", "--yes", "--data", data).stderr
     assert advised(kept, "may have the only copy of the last messages") == commands
-    history, said = after_following(call, data, commands)
+    history, said = after_following(run_cli, data, commands)
     assert history == ["old", "old too", "acknowledged"]
     assert "is gone, or older than" in said
 
@@ -98,7 +98,7 @@ def _has_stored(one, name, text):
 
 @further_trouble
 @with_nats
-def test_deleted_stream_is_reported_and_not_recreated(nats, data, call):
+def test_deleted_stream_is_reported_and_not_recreated(nats, data, run_cli):
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
         nats.operate(lambda jetstream, config: jetstream.delete_stream(config.name))
@@ -106,11 +106,11 @@ def test_deleted_stream_is_reported_and_not_recreated(nats, data, call):
         wait_until(lambda: _has_stored(one, "s1", b"kept"), "s1 has written its log", SECONDS)
     commands = advised(refusal(data, servers=1), "NATS no longer has the stream", FOLDER=data)
     assert nats.operate(lambda jetstream, _config: jetstream.streams_info()) == []
-    assert after_following(call, data, commands)[0] == ["kept"]
+    assert after_following(run_cli, data, commands)[0] == ["kept"]
 
 
 @with_nats
-def test_server_missing_a_removed_message_halts_while_the_others_continue(nats, data, call):
+def test_server_missing_a_removed_message_halts_while_the_others_continue(nats, data, run_cli):
     with chat(data, nats.url) as one:
         one.write("first")
         with pytest.raises(Exception, match="not permitted"):
@@ -125,9 +125,9 @@ def test_server_missing_a_removed_message_halts_while_the_others_continue(nats, 
         assert [event.reason for event in one.control.events() if isinstance(event, Halted)] == ["stream_gap"]
         one.write("fourth")
         assert one.history() == ["first", "second", "third", "fourth"]
-    commands = advised(" ".join(one.said), "so a server that lacks it cannot go on", FOLDER=data)
-    assert advised(" ".join(one.said), "so new or wiped servers cannot copy the log", FOLDER=data) == commands
-    assert after_following(call, data, commands)[0] == ["first", "second", "third", "fourth"]
+    commands = advised(" ".join(one.notices), "so a server that lacks it cannot go on", FOLDER=data)
+    assert advised(" ".join(one.notices), "so new or wiped servers cannot copy the log", FOLDER=data) == commands
+    assert after_following(run_cli, data, commands)[0] == ["first", "second", "third", "fourth"]
 
 
 @with_nats
@@ -138,36 +138,38 @@ def test_clean_shutdown_writes_stream_only_entries_to_disk(nats, data):
 
 
 @with_nats
-def test_messages_are_recovered_after_another_program_has_written_to_the_stream(nats, data, call):
+def test_messages_are_recovered_after_another_program_has_written_to_the_stream(nats, data, run_cli):
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
         wait_until(lambda: _has_stored(one, "s1", b"kept"), "s1 has written its log", SECONDS)
         nats.operate(lambda jetstream, config: jetstream.publish(config.subjects[0], b"of another program"))
         one.wait_told("stopped for good")
-    commands = advised(" ".join(one.said), "another program writes to it", NAME="s1", FOLDER=data)
-    assert after_following(call, data, commands)[0] == ["kept"]
+    commands = advised(" ".join(one.notices), "another program writes to it", NAME="s1", FOLDER=data)
+    assert after_following(run_cli, data, commands)[0] == ["kept"]
 
 
 @with_nats
-def test_commands_that_need_the_log_on_disk_suggest_a_safe_migration(nats, data, call, tmp_path, monkeypatch):
+def test_commands_that_need_the_log_on_disk_suggest_a_safe_migration(nats, data, run_cli, tmp_path, monkeypatch):
     monkeypatch.setattr("sys.stdin", io.StringIO())  # `recover` asks for a confirmation
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
-    commands = advised(call("backup", tmp_path / "copy", "--data", data).stderr, "the latest messages may be missing")
-    assert advised(call("erase", "x", "--data", data).stderr, "which Coreto cannot rewrite", FOLDER=data) == commands
-    assert advised(call("recover", "--new-cluster", "--data", data).stderr, "If the stream still works") == commands
-    assert after_following(call, data, commands)[0] == ["kept"]
+    commands = advised(
+        run_cli("backup", tmp_path / "copy", "--data", data).stderr, "the latest messages may be missing"
+    )
+    assert advised(run_cli("erase", "x", "--data", data).stderr, "which Coreto cannot rewrite", FOLDER=data) == commands
+    assert advised(run_cli("recover", "--new-cluster", "--data", data).stderr, "If the stream still works") == commands
+    assert after_following(run_cli, data, commands)[0] == ["kept"]
 
 
 @further_trouble
 @with_nats
-def test_suggested_migration_moves_the_log_from_external_nats_to_ours(nats, data, call):
+def test_suggested_migration_moves_the_log_from_external_nats_to_ours(nats, data, run_cli):
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
     to_disk, to_stream = advised(refusal(data, *OWN, servers=1), "To move it here", FOLDER=data)
-    follow(call, to_disk)
+    follow(run_cli, to_disk)
     assert advised(refusal(data, *OWN, servers=1), "keep the log on their own disks: leave out --log") == [to_stream]
-    assert after_following(call, data, [to_stream])[0] == ["kept"]
+    assert after_following(run_cli, data, [to_stream])[0] == ["kept"]
 
 
 @with_nats
@@ -199,13 +201,13 @@ def test_wrong_log_flag_changes_nothing_and_a_new_address_of_the_same_stream_is_
 
 
 @with_nats
-def test_cluster_whose_nats_is_gone_for_good_can_be_recovered(tmp_path, data, call):
+def test_cluster_whose_nats_is_gone_for_good_can_be_recovered(tmp_path, data, run_cli):
     with Nats(tmp_path) as nats, chat(data, nats.url, servers=1) as one:
         one.write("kept")
         wait_until(lambda: _has_stored(one, "s1", b"kept"), "s1 has written its log", SECONDS)
-    said = call("move-log", "--to", "disk", "--data", data).stderr
+    said = run_cli("move-log", "--to", "disk", "--data", data).stderr
     assert "cannot be reached" in said
-    assert after_following(call, data, advised(said, "Nothing was moved"))[0] == ["kept"]
+    assert after_following(run_cli, data, advised(said, "Nothing was moved"))[0] == ["kept"]
 
 
 @with_nats

@@ -24,19 +24,19 @@ def used(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     "command", [["up"], ["up", "--take-over", "127.0.0.1"], ["exec", "servers"], ["reset", "--yes"]], ids=" ".join
 )
-def test_command_on_a_folder_that_another_machine_uses_names_that_machine(command, used, call):
-    refused = call(*command, "--data", used)
+def test_command_on_a_folder_that_another_machine_uses_names_that_machine(command, used, run_cli):
+    refused = run_cli(*command, "--data", used)
     assert refused.returncode != 0
     assert "on the machine lab-07" in refused.stderr
 
 
-def test_server_on_a_folder_that_another_machine_uses_names_that_machine(tmp_path, monkeypatch, call):
+def test_server_on_a_folder_that_another_machine_uses_names_that_machine(tmp_path, monkeypatch, run_cli):
     lock = FolderLock(tmp_path / SERVER_LOCK)
     with monkeypatch.context() as patch:
         patch.setattr("socket.gethostname", lambda: "lab-07")
         assert lock.take()
         lock.sign()
-    refused = call("server", "--name", "x", "--data", tmp_path, "--base-port", free_base_port())
+    refused = run_cli("server", "--name", "x", "--data", tmp_path, "--base-port", free_base_port())
     lock.release()
     assert "on the machine lab-07" in refused.stderr
 

@@ -7,6 +7,7 @@ from coreto.wire.peer import Append, AppendAccepted, AppendRejected, Fetch
 from tests.core.consensus.log_builders import ack, batch_of, server_with_log, write
 from tests.support.machines import (
     Server,
+    become_candidate,
     config_of,
     entry,
     epoch,
@@ -15,7 +16,6 @@ from tests.support.machines import (
     position,
     promise,
     replica,
-    stand,
 )
 
 TIMEOUT = DEFAULTS.quorum_timeout
@@ -24,8 +24,8 @@ TIMEOUT = DEFAULTS.quorum_timeout
 def establishing(voters="abc"):
     """Return b after a promise of a, while nobody has acknowledged its noop, and its coordinator state."""
     b = Server("b", voters)
-    stand(b, "a", "c")
-    b.hear(promise(b, "a"))
+    become_candidate(b, "a", "c")
+    b.receive(promise(b, "a"))
     assert b.plays(Role.ESTABLISHING)
     return b, b.node.replica.coordinator_state
 
@@ -59,8 +59,8 @@ def test_only_voter_is_its_own_quorum():
 
 def test_only_new_entries_on_a_voter_count_as_noop_progress():
     b = server_with_log([batch_of(1, 1, [Noop(), Noop()])])
-    made = stand(b, "a", "c")
-    b.hear(promise(b, "a"))
+    made = become_candidate(b, "a", "c")
+    b.receive(promise(b, "a"))
     coordinator_state, began = b.node.replica.coordinator_state, b.time.now
     coordinator_state.learners = (replica("x"),)
     coordinator_state.flush(began)
@@ -81,30 +81,30 @@ def test_follower_is_sent_the_entries_right_after_those_that_it_acknowledged():
     b = Server("b", "abc")
     establish(b, "a")
     write(b, 1)
-    b.said(Append)
-    b.hear(from_peer("a", AppendRejected(epoch=epoch(1, "b"), hint=0, seq=10**6)), ack("a", 2))
+    b.take_sent(Append)
+    b.receive(from_peer("a", AppendRejected(epoch=epoch(1, "b"), hint=0, seq=10**6)), ack("a", 2))
     write(b, 2)
-    assert [sent.prev.index for name, sent in b.said(Append) if name == "a" and sent.batches] == [2]
+    assert [sent.prev.index for name, sent in b.take_sent(Append) if name == "a" and sent.batches] == [2]
 
 
 def test_later_promise_does_not_restart_the_copy_of_the_best_log():
     b = Server("b", "abc")
-    stand(b, "a", "c")
-    b.hear(promise(b, "a", position(1, 3)))
-    assert b.said(Fetch)
-    b.hear(promise(b, "c"))
-    assert not b.said(Fetch)
+    become_candidate(b, "a", "c")
+    b.receive(promise(b, "a", position(1, 3)))
+    assert b.take_sent(Fetch)
+    b.receive(promise(b, "c"))
+    assert not b.take_sent(Fetch)
 
 
 def test_promises_are_counted_among_the_committed_voters():
     b = Server("b", "abc")
     batches = (batch_of(1, 1, [Noop(), config_of("abcd")]),)
-    b.hear(from_peer("a", Append(epoch=epoch(1), prev=POSITION_ZERO, batches=batches, commit=2, published=0, seq=1)))
+    b.receive(from_peer("a", Append(epoch=epoch(1), prev=POSITION_ZERO, batches=batches, commit=2, published=0, seq=1)))
     b.wait(DEFAULTS.suspect_low)
-    stand(b, "a", "c", "d")
-    b.hear(promise(b, "a"))
+    become_candidate(b, "a", "c", "d")
+    b.receive(promise(b, "a"))
     assert b.plays(Role.CANDIDATE)
-    b.hear(promise(b, "d"))
+    b.receive(promise(b, "d"))
     assert b.plays(Role.ESTABLISHING)
 
 
@@ -122,5 +122,5 @@ def test_fast_ack_of_a_full_message_doubles_the_next_message_size():
     size.limit = 1000
     size.on_full_message_sent(coordinator_state.noop_index, b.time.now)
     reply = AppendAccepted(epoch=coordinator_state.epoch, match=coordinator_state.noop_index, seq=1)
-    b.hear(from_peer("a", reply))
+    b.receive(from_peer("a", reply))
     assert size.limit == 2000

@@ -44,9 +44,9 @@ def advised(output, literal, **substitutes):
     ]
 
 
-def follow(call, command):
+def follow(run_cli, command):
     """Run a command that ends by itself, and agree if it asks."""
-    finished = call(*command, *(["--yes"] if command[0] in NEED_CONFIRMATION else []))
+    finished = run_cli(*command, *(["--yes"] if command[0] in NEED_CONFIRMATION else []))
     assert finished.returncode == 0, finished.stderr
     return finished
 

@@ -152,11 +152,11 @@ class Server:
         self.node.start(self.time.now)
         if self.greeted:
             self._flush()
-            for name, hello in self.said(Hello):
+            for name, hello in self.take_sent(Hello):
                 answer = HelloReply(nonce=hello.nonce, accepted=True, promised=Epoch(0, ""), match=0)
                 self.node.on_peer(from_peer(name, answer, incarnation=0), self.time.now)
 
-    def hear(self, *messages: PeerMessage) -> None:
+    def receive(self, *messages: PeerMessage) -> None:
         """Run an iteration with these messages of peers."""
         self.node.wake(self.time.now)
         for message in messages:
@@ -199,7 +199,7 @@ class Server:
 
     def turn(self, seconds: float = 0.0) -> None:
         self.time.now += seconds
-        self.hear()
+        self.receive()
 
     def wait(self, seconds: float, step: float = 0.05) -> None:
         for _ in range(round(seconds / step)):
@@ -253,7 +253,7 @@ class Server:
     def plays(self, role: Role) -> bool:
         return self.node.replica.role is role
 
-    def said(self, kind: type[M]) -> list[tuple[str, M]]:
+    def take_sent(self, kind: type[M]) -> list[tuple[str, M]]:
         """Return the messages of this type to peers, with the name of each receiver."""
         matching = [letter for letter in self.letters if isinstance(letter.message, kind)]
         self.letters = [letter for letter in self.letters if letter not in matching]
@@ -272,15 +272,15 @@ class Server:
         return [item.body for _, item in log.entries(1, log.last.index)]
 
 
-def stand(server: Server, *voters: str, rank: int = 1) -> Epoch:
+def become_candidate(server: Server, *voters: str, rank: int = 1) -> Epoch:
     """Let a server win a pre-vote with the answers of these voters; return the epoch of its candidacy."""
     server.node.on_rank(rank, server.time.now)
     server.turn()
-    calls = server.said(PreVote)
+    calls = server.take_sent(PreVote)
     assert calls, "it did not call"
     number = calls[-1][1].round
     answer = PreVoteReply(round=number, rank=0, eligible=True, coordinator_is_alive=False, max_epoch_counter=0)
-    server.hear(*(from_peer(name, answer) for name in voters))
+    server.receive(*(from_peer(name, answer) for name in voters))
     if not server.plays(Role.CANDIDATE):
         server.turn(server.settings.call_round)
     assert server.plays(Role.CANDIDATE), "it does not stand"
@@ -295,9 +295,9 @@ def promise(server: Server, name: str, last: Position | None = None, config: Con
 
 def establish(server: Server, *voters: str, rank: int = 1) -> Epoch:
     """Make a server coordinator with the promises of these voters."""
-    new_epoch = stand(server, *voters, rank=rank)
-    server.said(Prepare)
-    server.hear(*(promise(server, name) for name in voters))
+    new_epoch = become_candidate(server, *voters, rank=rank)
+    server.take_sent(Prepare)
+    server.receive(*(promise(server, name) for name in voters))
     acknowledge(server, *voters)
     assert server.plays(Role.COORDINATOR)
     return new_epoch
@@ -305,8 +305,8 @@ def establish(server: Server, *voters: str, rank: int = 1) -> Epoch:
 
 def acknowledge(server: Server, *names: str) -> None:
     """Let these followers acknowledge all sent entries."""
-    newest: dict[str, Append] = dict(server.said(Append))
+    newest: dict[str, Append] = dict(server.take_sent(Append))
     for name in names:
         sent = newest[name]
         match = sent.batches[-1].last if sent.batches else sent.prev.index
-        server.hear(from_peer(name, AppendAccepted(epoch=sent.epoch, match=match, seq=sent.seq)))
+        server.receive(from_peer(name, AppendAccepted(epoch=sent.epoch, match=match, seq=sent.seq)))

@@ -17,8 +17,8 @@ SECONDS = 60.0
 class Chat:
     """A running cluster, with what it has told the user."""
 
-    def __init__(self, cluster, client, said):
-        self.cluster, self.client, self.said = cluster, client, said
+    def __init__(self, cluster, client, notices):
+        self.cluster, self.client, self.notices = cluster, client, notices
         self.control = ControlClient(cluster.folder.control)
 
     def write(self, *texts):
@@ -32,7 +32,7 @@ class Chat:
         return [row.message for row in self.client.history(channel="geral")]
 
     def wait_told(self, words):
-        wait_until(lambda: words in " ".join(self.said), f"the user reads '{words}'", SECONDS)
+        wait_until(lambda: words in " ".join(self.notices), f"the user reads '{words}'", SECONDS)
 
     def wait_stored(self, *names):
         wait_applied((row["address"] for row in self.cluster.info()["servers"] if row["name"] in names), SECONDS)
@@ -40,10 +40,10 @@ class Chat:
 
 @contextmanager
 def chat(data, *log, servers=3):
-    said = list[str]()
-    wanted = msgspec.structs.replace(plan(data=data, servers=servers, say=said.append), log=log)
+    notices = list[str]()
+    wanted = msgspec.structs.replace(plan(data=data, servers=servers, say=notices.append), log=log)
     with running(wanted) as cluster, Client(cluster.broker, context=cluster.context) as client:
-        yield Chat(cluster, client, said)
+        yield Chat(cluster, client, notices)
 
 
 def refusal(data, *log, servers=3):

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 
 from coreto.faults.roles import Drift, Skew
 from coreto.journal.events import ClockRound, FaultChanged
-from tests.support.breaking import Broken
+from tests.support.fault_harness import FaultHarness
 from tests.support.truth import Truth
 from tests.support.waiting import wait_until
 
@@ -22,34 +22,34 @@ TOGETHER_SECONDS = 20.0
 class Skewed:
     """Injects clock errors, and computes the true error of each clock."""
 
-    def __init__(self, broken: Broken) -> None:
-        self.broken = broken
-        self.names = tuple(broken.servers)
+    def __init__(self, harness: FaultHarness) -> None:
+        self.harness = harness
+        self.names = tuple(harness.servers)
         self.set_at = 0.0
         """When the last injected error was in force, in Unix seconds."""
 
     def set_wrong(self, skews: Mapping[str, float], drifts: Mapping[str, float] | None = None) -> None:
         """Inject jumps and drifts."""
         for name, ppm in (drifts or {}).items():
-            self.broken.do(Drift(name, ppm))
+            self.harness.do(Drift(name, ppm))
         for name, seconds in skews.items():
-            self.broken.do(Skew(name, seconds))
+            self.harness.do(Skew(name, seconds))
         # The journal's time is finer than a clock that moves in steps, and so may be ahead of it.
         self.set_at = max(time.time(), self.injected_at())
 
     def injected_at(self) -> float:
         """Return the time that the journal gives to the last injected error."""
-        return max(event.time for event in self.broken.control.events() if isinstance(event, FaultChanged))
+        return max(event.time for event in self.harness.control.events() if isinstance(event, FaultChanged))
 
     def truth(self) -> Truth:
         """Return the true errors until now."""
-        return Truth(self.broken.control.events(), self.names)
+        return Truth(self.harness.control.events(), self.names)
 
     def wait_rounds(self, count: int) -> list[ClockRound]:
         """Wait for this many complete clock rounds since the last injected error; requests start them sooner."""
 
         def are_complete() -> bool:
-            self.broken.client.users()
+            self.harness.client.users()
             return len(self.truth().rounds(self.set_at)) >= count
 
         wait_until(are_complete, f"{count} rounds", ROUNDS_SECONDS)

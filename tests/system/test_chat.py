@@ -13,21 +13,21 @@ GREATEST_INTEGER = 2**32
 
 
 @pytest.fixture
-def ana(client, fresh):
+def ana(client, unique_name):
     """A user who has logged in."""
-    return logged_in(client, fresh("ana"))
+    return logged_in(client, unique_name("ana"))
 
 
 @pytest.fixture
-def bia(client, fresh):
+def bia(client, unique_name):
     """Another user who has logged in."""
-    return logged_in(client, fresh("bia"))
+    return logged_in(client, unique_name("bia"))
 
 
 @pytest.fixture
-def square(client, fresh):
+def square(client, unique_name):
     """A channel that exists."""
-    name = fresh("praça")
+    name = unique_name("praça")
     client.write("channel", channel=name)
     return name
 
@@ -49,15 +49,15 @@ def integers(value):
 # Statuses.
 
 
-def test_login_can_be_repeated(client, fresh):
-    name = fresh("ana")
+def test_login_can_be_repeated(client, unique_name):
+    name = unique_name("ana")
     assert client.ask("login", user=name)["status"] == "sucesso"
     assert client.ask("login", user=name)["status"] == "sucesso"
     assert client.ask("users")["users"].count(name) == 1
 
 
-def test_creating_an_existing_channel_is_refused(client, fresh):
-    name = fresh("geral")
+def test_creating_an_existing_channel_is_refused(client, unique_name):
+    name = unique_name("geral")
     assert client.ask("channel", channel=name)["status"] == "sucesso"
     again = client.ask("channel", channel=name)
     assert again["status"] == "erro"
@@ -112,8 +112,8 @@ def test_longest_text_is_accepted_and_stored_unchanged(client, ana, square):
 
 
 @pytest.mark.parametrize("service", ["login", "users", "channel", "channels", "history", "status", "no such"])
-def test_every_answer_contains_clock_and_timestamp_in_data_and_at_the_top_level(client, fresh, square, service):
-    name = fresh("nome")
+def test_every_answer_contains_clock_and_timestamp_in_data_and_at_the_top_level(client, unique_name, square, service):
+    name = unique_name("nome")
     answer = client.ask(service, user=name, channel=square if service == "history" else name)
     assert client.envelope["clock"] == answer["clock"]
     assert client.envelope["timestamp"] == answer["timestamp"]
@@ -233,8 +233,8 @@ def test_publications_arrive_once_and_in_order(client, ana, square, subscribe):
     assert heard == [(number + 1, str(number)) for number in range(50)]
 
 
-def test_a_refused_message_is_not_published(client, ana, square, fresh, subscribe):
-    nowhere = fresh("nada")
+def test_a_refused_message_is_not_published(client, ana, square, unique_name, subscribe):
+    nowhere = unique_name("nada")
     listener = subscribe(nowhere, square)
     assert client.ask("publish", user=ana, channel=nowhere, message="oi")["status"] == "erro"
     client.write("publish", user=ana, channel=square, message="tchau")
@@ -262,8 +262,8 @@ def test_history_of_a_user_contains_the_messages_that_the_user_received(client, 
     assert [(m["seq"], m["src"], m["dst"], m["message"]) for m in messages] == [(1, ana, bia, "para bia")]
 
 
-def test_history_of_a_conversation_contains_only_messages_between_the_two_users(client, ana, bia, fresh):
-    eva = logged_in(client, fresh("eva"))
+def test_history_of_a_conversation_contains_only_messages_between_the_two_users(client, ana, bia, unique_name):
+    eva = logged_in(client, unique_name("eva"))
     client.write("message", src=ana, dst=bia, message="oi, bia")
     client.write("message", src=eva, dst=bia, message="sou eva")
     client.write("message", src=bia, dst=ana, message="oi, ana")
@@ -301,9 +301,9 @@ def test_history_too_large_for_one_answer_is_marked_as_incomplete(client, ana, s
 # Requests with an id.
 
 
-def test_request_repeated_with_the_same_id_takes_effect_once(client, ana, square, fresh, subscribe):
+def test_request_repeated_with_the_same_id_takes_effect_once(client, ana, square, unique_name, subscribe):
     listener = subscribe(square)
-    request = {"user": ana, "channel": square, "message": "só uma vez", "id": fresh("pedido")}
+    request = {"user": ana, "channel": square, "message": "só uma vez", "id": unique_name("pedido")}
     first, second = (client.write("publish", **request) for _ in range(2))
     assert first["id"] == second["id"] == request["id"]
     assert (first["seq"], first["index"]) == (second["seq"], second["index"])
@@ -315,13 +315,13 @@ def test_request_repeated_with_the_same_id_takes_effect_once(client, ana, square
     assert [body["message"] for _, body in listener.wait_for(2)] == ["só uma vez", "outra"]
 
 
-def test_channel_creation_repeated_with_the_same_id_gets_the_same_answer(client, fresh):
-    request = {"channel": fresh("geral"), "id": fresh("pedido")}
+def test_channel_creation_repeated_with_the_same_id_gets_the_same_answer(client, unique_name):
+    request = {"channel": unique_name("geral"), "id": unique_name("pedido")}
     assert [client.ask("channel", **request)["status"] for _ in range(2)] == ["sucesso", "sucesso"]
 
 
-def test_same_id_with_a_different_text_is_a_new_request(client, ana, square, fresh):
-    request = {"user": ana, "channel": square, "message": "sim", "id": fresh("pedido")}
+def test_same_id_with_a_different_text_is_a_new_request(client, ana, square, unique_name):
+    request = {"user": ana, "channel": square, "message": "sim", "id": unique_name("pedido")}
     for text in ("sim", "não", "sim"):
         client.write("publish", **{**request, "message": text})
     assert [m["message"] for m in client.ask("history", channel=square)["messages"]] == ["sim", "não"]
@@ -330,10 +330,10 @@ def test_same_id_with_a_different_text_is_a_new_request(client, ana, square, fre
 # Reading one's own writes.
 
 
-def test_client_reads_its_own_writes_from_any_server(client, ana, fresh):
+def test_client_reads_its_own_writes_from_any_server(client, ana, unique_name):
     answered_by = set()
     for number in range(200):
-        user, channel = fresh("u"), fresh("c")
+        user, channel = unique_name("u"), unique_name("c")
         client.write("login", user=user)
         assert user in client.ask("users")["users"]
         client.write("channel", channel=channel)

@@ -48,8 +48,8 @@ def documents(finished):
 
 @pytest.mark.parametrize("as_data", [False, True])
 @pytest.mark.parametrize("path", [path for path in OF["ports"] if path not in ("promote", "remove")])
-def test_commands_that_use_ports_succeed(path, as_data, cluster, call):
-    finished = call(*typed(path, as_data=as_data), "--base-port", cluster.base_port)
+def test_commands_that_use_ports_succeed(path, as_data, cluster, run_cli):
+    finished = run_cli(*typed(path, as_data=as_data), "--base-port", cluster.base_port)
     assert finished.returncode == 0, finished
     assert not EXAMPLES[path].data or finished.stdout or finished.stderr
     if as_data and EXAMPLES[path].data:
@@ -64,16 +64,16 @@ def test_chat_opens_the_channel_that_its_flag_names(cluster):
     assert "oi, sala" in run(*chat, "--user", "lia", commands="/history sala\n").stdout  # the login orders this read
 
 
-def test_a_learner_is_promoted_and_removed(cluster, call):
+def test_a_learner_is_promoted_and_removed(cluster, run_cli):
     def learner_listed():
-        (told,) = documents(call("members", "--json", "--base-port", cluster.base_port))
+        (told,) = documents(run_cli("members", "--json", "--base-port", cluster.base_port))
         return LEARNER in json.dumps(told)
 
     wait_until(learner_listed, "the learner is known")
     for path in ("promote", "remove"):
 
         def done(path=path):
-            finished = call(*typed(path, as_data=True), "--base-port", cluster.base_port)
+            finished = run_cli(*typed(path, as_data=True), "--base-port", cluster.base_port)
             return finished.returncode == 0 and documents(finished)
 
         wait_until(done, f"{path} is done")
@@ -81,45 +81,45 @@ def test_a_learner_is_promoted_and_removed(cluster, call):
 
 @pytest.mark.parametrize("as_data", [False, True])
 @pytest.mark.parametrize("path", OF["folder"])
-def test_commands_that_use_the_folder_of_a_running_cluster_succeed(path, as_data, cluster, call):
-    finished = call(*typed(path, as_data=as_data), "--data", cluster.ready["data"])
+def test_commands_that_use_the_folder_of_a_running_cluster_succeed(path, as_data, cluster, run_cli):
+    finished = run_cli(*typed(path, as_data=as_data), "--data", cluster.ready["data"])
     assert (finished.returncode, bool(finished.stdout)) == (0, True), finished
     if as_data:
         assert documents(finished)
 
 
-def test_commands_that_use_files_succeed(stopped, tmp_path, call, monkeypatch):
+def test_commands_that_use_files_succeed(stopped, tmp_path, run_cli, monkeypatch):
     monkeypatch.chdir(tmp_path)
     shutil.copytree(stopped, tmp_path / "data")
     for path, folder in (("backup", "data"), ("restore", "restored"), ("reset", "data"), ("recover", "data")):
-        finished = call(*typed(path, as_data=True), "--data", tmp_path / folder)
+        finished = run_cli(*typed(path, as_data=True), "--data", tmp_path / folder)
         assert (finished.returncode, len(documents(finished))) == (0, 1), finished
 
 
 @pytest.mark.parametrize("as_data", [False, True])
 @pytest.mark.parametrize("path", [path for path, example in EXAMPLES.items() if example.where == "journal"])
-def test_commands_that_read_a_journal_succeed(path, as_data, call, tmp_path, monkeypatch):
+def test_commands_that_read_a_journal_succeed(path, as_data, run_cli, tmp_path, monkeypatch):
     shutil.copy(JOURNAL, tmp_path / "journal.jsonl")
     monkeypatch.chdir(tmp_path)
-    finished = call(*typed(path, as_data=as_data))
+    finished = run_cli(*typed(path, as_data=as_data))
     assert (finished.returncode, bool(finished.stdout)) == (0, True), finished
     if as_data and EXAMPLES[path].data:
         assert documents(finished)
 
 
 @pytest.mark.parametrize("path", ["schema", "completion", "doctor", "simulate", "scenario list"])
-def test_commands_that_need_no_cluster_succeed(path, call, tmp_path):
+def test_commands_that_need_no_cluster_succeed(path, run_cli, tmp_path):
     flags = ["--data", tmp_path] if path == "doctor" else []
-    finished = call(*typed(path, as_data=True), *flags)
+    finished = run_cli(*typed(path, as_data=True), *flags)
     assert finished.stdout
     if EXAMPLES[path].data:
         assert documents(finished)
 
 
 @pytest.mark.parametrize("path", [path for path in OF["ports"] if EXAMPLES[path].data])
-def test_missing_cluster_gives_an_error_in_json(path, call):
+def test_missing_cluster_gives_an_error_in_json(path, run_cli):
     flag = "--broker" if path in ("bot", "bench") else "--reference"
-    finished = call(*typed(path, as_data=True), flag, f"tcp://127.0.0.1:{NOBODY}")
+    finished = run_cli(*typed(path, as_data=True), flag, f"tcp://127.0.0.1:{NOBODY}")
     error = documents(finished)[0]
     assert (finished.returncode, error["status"]) == (4, 4)
     assert error["error"]
@@ -127,10 +127,10 @@ def test_missing_cluster_gives_an_error_in_json(path, call):
 
 
 @pytest.mark.parametrize("path", [*OF["folder"], "backup", "restore", "reset", "recover"])
-def test_missing_folder_gives_an_error_in_json(path, call, tmp_path):
+def test_missing_folder_gives_an_error_in_json(path, run_cli, tmp_path):
     nowhere = tmp_path / "file"
     nowhere.touch()
-    finished = call(
+    finished = run_cli(
         *typed(path, as_data=True), "--data", nowhere / "data", *(["--timeout", "0.1"] if path == "wait" else [])
     )
     error = documents(finished)[0]

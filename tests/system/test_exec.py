@@ -16,21 +16,21 @@ FOLDER = "data"
 
 
 @pytest.fixture
-def call(capsys):
+def run_cli(capsys):
     """Runs the command line in this process, which is faster than a new interpreter."""
 
-    def call(command, *arguments):
+    def run_cli(command, *arguments):
         status = main([command, "--lang", "en", *map(str, arguments)])
         printed = capsys.readouterr()
         return Finished([command, *arguments], status, printed.out, printed.err)
 
-    return call
+    return run_cli
 
 
 @pytest.fixture
-def exec_(call, cluster):
+def exec_(run_cli, cluster):
     """Runs a prompt command in the cluster."""
-    return lambda *arguments: call("exec", "--data", cluster.ready[FOLDER], *arguments)
+    return lambda *arguments: run_cli("exec", "--data", cluster.ready[FOLDER], *arguments)
 
 
 def test_coreto_exec_executes_a_command_from_a_shell(cluster):
@@ -99,43 +99,45 @@ def test_fault_is_active_until_it_is_healed(exec_):
     assert json.loads(exec_("--json", "faults").stdout)["rows"] == []
 
 
-def test_missing_cluster_gives_a_clear_error(call, tmp_path):
+def test_missing_cluster_gives_a_clear_error(run_cli, tmp_path):
     for arguments in (["exec", "status"], ["wait", "--timeout", "0.2"], ["watch", "--count", "1", "status"]):
-        finished = call(*arguments, "--data", tmp_path)
+        finished = run_cli(*arguments, "--data", tmp_path)
         assert finished.returncode == 4
         assert str(tmp_path) in finished.stderr
         assert finished.stdout.count("\n") <= 1
     assert list(tmp_path.iterdir()) == []
 
 
-def test_wait_command_prints_the_name_of_the_coordinator(call, cluster):
-    finished = call("wait", "--coordinator", "--timeout", "10", "--data", cluster.ready[FOLDER])
+def test_wait_command_prints_the_name_of_the_coordinator(run_cli, cluster):
+    finished = run_cli("wait", "--coordinator", "--timeout", "10", "--data", cluster.ready[FOLDER])
     assert (finished.returncode, finished.stdout) == (0, "s3\n")
-    finished = call("wait", "--coordinator", "--json", "--data", cluster.ready[FOLDER])
+    finished = run_cli("wait", "--coordinator", "--json", "--data", cluster.ready[FOLDER])
     assert json.loads(finished.stdout) == {"coordinator": "s3"}
-    assert json.loads(call("wait", "--json", "--data", cluster.ready[FOLDER]).stdout)["ready"] is True
+    assert json.loads(run_cli("wait", "--json", "--data", cluster.ready[FOLDER]).stdout)["ready"] is True
 
 
-def test_wait_command_times_out_if_no_coordinator_can_be_elected(call, cluster, exec_):
+def test_wait_command_times_out_if_no_coordinator_can_be_elected(run_cli, cluster, exec_):
     assert exec_("partition s1 | s2 | s3").returncode == 0
     arguments = ["wait", "--coordinator", "--timeout", "0.5", "--data", cluster.ready[FOLDER]]
-    wait_until(lambda: (finished := call(*arguments)).returncode == 5 and not finished.stdout, "nobody is established")
+    wait_until(
+        lambda: (finished := run_cli(*arguments)).returncode == 5 and not finished.stdout, "nobody is established"
+    )
     assert exec_("heal").returncode == 0
-    assert call("wait", "--coordinator", "--data", cluster.ready[FOLDER]).returncode == 0
+    assert run_cli("wait", "--coordinator", "--data", cluster.ready[FOLDER]).returncode == 0
 
 
-def test_watch_command_repeats_another_command(call, cluster):
+def test_watch_command_repeats_another_command(run_cli, cluster):
     arguments = ["--count", "2", "--interval", "0.1", "--data", cluster.ready[FOLDER]]
-    finished = call("watch", *arguments, "election")
+    finished = run_cli("watch", *arguments, "election")
     assert finished.returncode == 0
     assert finished.stdout.count("The coordinator is") == 2
-    finished = call("watch", *arguments, "--json", "election")
+    finished = run_cli("watch", *arguments, "--json", "election")
     assert [json.loads(line).keys() for line in finished.stdout.splitlines()] == [{"done"}] * 2
 
 
-def test_cluster_inside_one_process_cannot_be_reached_by_other_programs(call, new_cluster, tmp_path):
+def test_cluster_inside_one_process_cannot_be_reached_by_other_programs(run_cli, new_cluster, tmp_path):
     with new_cluster("--data", tmp_path / "inside", "--transport", "inproc") as inside:
-        finished = call("exec", "--data", inside.ready[FOLDER], "status")
+        finished = run_cli("exec", "--data", inside.ready[FOLDER], "status")
         assert finished.returncode == 1
         assert "inproc" in finished.stderr
 
@@ -164,7 +166,7 @@ def test_status_command_exits_with_4_if_there_is_no_cluster(tmp_path):
     assert run("status", "--data", tmp_path).returncode == 4
 
 
-def test_watch_command_keeps_the_previous_result_until_it_has_the_next_one(call, cluster, capsys, monkeypatch):
+def test_watch_command_keeps_the_previous_result_until_it_has_the_next_one(run_cli, cluster, capsys, monkeypatch):
     """The heading clears the screen, and a command may take seconds right after a kill."""
     printed_before = []
 
@@ -173,13 +175,13 @@ def test_watch_command_keeps_the_previous_result_until_it_has_the_next_one(call,
         return execute_alone(session, line, user)
 
     monkeypatch.setattr("coreto.cli.operate.control.execute_alone", note_and_execute)
-    assert call("watch", "--count", "1", "--data", cluster.ready[FOLDER], "election").returncode == 0
+    assert run_cli("watch", "--count", "1", "--data", cluster.ready[FOLDER], "election").returncode == 0
     assert printed_before == [""]
 
 
-def test_killed_server_is_immediately_listed_as_killed_and_without_an_address(call, new_cluster):
+def test_killed_server_is_immediately_listed_as_killed_and_without_an_address(run_cli, new_cluster):
     """Otherwise `/top` would wait seconds for an answer from that address."""
     with new_cluster() as cluster:
-        call("exec", "--data", cluster.ready[FOLDER], "kill s1")
-        rows = json.loads(call("exec", "--data", cluster.ready[FOLDER], "--json", "servers").stdout)["rows"]
+        run_cli("exec", "--data", cluster.ready[FOLDER], "kill s1")
+        rows = json.loads(run_cli("exec", "--data", cluster.ready[FOLDER], "--json", "servers").stdout)["rows"]
     assert [(row["state"], row["address"]) for row in rows if row["name"] == "s1"] == [("killed", None)]

@@ -85,15 +85,15 @@ def run_until_written(words, file):
 
 
 @pytest.mark.parametrize("name", [*WRITERS, *OTHERS])
-def test_chat_starts_after_any_first_command(name, data, backup, call, tmp_path):
-    code = call("key", "--data", tmp_path / "other").stdout.split()[0]
+def test_chat_starts_after_any_first_command(name, data, backup, run_cli, tmp_path):
+    code = run_cli("key", "--data", tmp_path / "other").stdout.split()[0]
     values = {"port": free_base_port(), "backup": backup, "solution": SOLUTION, "code": code}
     words = [name, *(word.format(**values) for word in (WRITERS | OTHERS)[name].split()), "--data", data]
     if name in RUN_UNTIL_STOPPED:
         run_until_written(words, data / RUN_UNTIL_STOPPED[name])
     else:
         with contextlib.chdir(tmp_path):
-            call(*words)
+            run_cli(*words)
     has_written = data.exists() and any(data.iterdir())
     assert has_written or name in OTHERS
     if has_written:

@@ -25,56 +25,56 @@ def four(tmp_path_factory):
 
 
 @pytest.fixture
-def call(four):
+def run_cli(four):
     """Runs one of the commands against the cluster, in English unless told otherwise."""
     return lambda command, *arguments: run(command, "--reference", four.reference, "--lang", "en", *arguments)
 
 
 @pytest.fixture
-def members(call):
+def members(run_cli):
     """Return voters and learners."""
 
     def members():
-        finished = call("members", "--json")
+        finished = run_cli("members", "--json")
         assert finished.returncode == 0, finished.stderr
         return json.loads(finished.stdout)
 
     return members
 
 
-def test_a_learner_is_promoted_and_removed(call, members, four):
+def test_a_learner_is_promoted_and_removed(run_cli, members, four):
     wait_until(lambda: members()["learners"] == ["s4"], "the fourth server learns")
     assert members()["voters"] == ["s1", "s2", "s3"]
     rows = {row["name"]: row for row in members()["members"]}
     assert (rows["s4"]["part"], rows["s4"]["rank"]) == ("learner", 4)
-    shown = call("members").stdout
+    shown = run_cli("members").stdout
     assert "voters 3, learners 1" in shown
     assert "learner" in shown.splitlines()[-1]
 
-    wait_until(lambda: call("promote", "s4").returncode == 0, "it has caught up and is promoted")
-    again = call("promote", "4")  # by rank, and again without a change
+    wait_until(lambda: run_cli("promote", "s4").returncode == 0, "it has caught up and is promoted")
+    again = run_cli("promote", "4")  # by rank, and again without a change
     assert (again.returncode, again.stdout) == (0, "s4 is a voter now. Voters: s1, s2, s3, s4.\n")
     assert members()["learners"] == []
     told = run("exec", "--lang", "en", "--data", four.ready["data"], "--json", "members")
     assert {row["name"] for row in json.loads(told.stdout)["rows"]} == {"s1", "s2", "s3", "s4"}
 
-    wait_until(lambda: call("remove", "s4").returncode == 0, "the change before is over, and it is removed")
-    removed = json.loads(call("remove", "s4", "--json").stdout)
+    wait_until(lambda: run_cli("remove", "s4").returncode == 0, "the change before is over, and it is removed")
+    removed = json.loads(run_cli("remove", "s4", "--json").stdout)
     assert (removed["removed"], removed["voters"]) == ("s4", ["s1", "s2", "s3"])
     wait_until(lambda: members()["learners"] == ["s4"], "it goes on as a learner")
 
 
 @pytest.mark.parametrize("command", ["promote", "remove"])
 @pytest.mark.parametrize("name", ["s9", "77", "", "não é"])
-def test_unknown_server_name_gives_a_one_sentence_error(call, command, name):
-    finished = call(command, name)
+def test_unknown_server_name_gives_a_one_sentence_error(run_cli, command, name):
+    finished = run_cli(command, name)
     assert (finished.returncode, finished.stdout) == (1, "")
     assert finished.stderr.count("\n") == 1
     assert "s1, s2, s3" in finished.stderr
 
 
-def test_error_is_json_if_json_was_requested(call):
-    finished = call("promote", "s9", "--json")
+def test_error_is_json_if_json_was_requested(run_cli):
+    finished = run_cli("promote", "s9", "--json")
     assert (finished.returncode, finished.stderr) == (1, "")
     assert set(json.loads(finished.stdout)) == {"error", "status", "code"}
 

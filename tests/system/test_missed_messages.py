@@ -21,7 +21,7 @@ TAB = "0123456789abcdef"
 
 
 @pytest.fixture
-def town(new_cluster):
+def chat_cluster(new_cluster):
     """A running cluster in which ana was in geral and left."""
     cluster = new_cluster()
     cluster.begin()
@@ -52,24 +52,24 @@ def unread(session):
     }
 
 
-def test_missed_messages_are_reported_in_every_client_until_one_client_has_read_them(town, connect, tmp_path):
-    with Client(town.broker) as bia:
+def test_missed_messages_are_reported_in_every_client_until_one_client_has_read_them(chat_cluster, connect, tmp_path):
+    with Client(chat_cluster.broker) as bia:
         for text in ("one", "two", "ana, three", "four"):
             bia.publish("bia", "geral", text)
         bia.message("bia", "ana", "five")
     for _kill in range(2):
         with ExitStack() as stack:
-            greetings = [window(town, stack, tmp_path / name)[1] for name in ("laptop", "lab")]
+            greetings = [window(chat_cluster, stack, tmp_path / name)[1] for name in ("laptop", "lab")]
             assert all(MISSED in greeting for greeting in greetings), greetings
-        plain = connect(town.broker)
+        plain = connect(chat_cluster.broker)
         plain.write("login", user="ana")
         rows = plain.ask("places", user="ana")["places"]
         assert {row["place"]: (row["unread"], row["mentions"]) for row in rows} == {"geral": (4, 1), "@bia": (1, 1)}
-        town.kill()
-        town.begin()
-        town.wait_ready()
+        chat_cluster.kill()
+        chat_cluster.begin()
+        chat_cluster.wait_ready()
     with ExitStack() as stack:
-        laptop, lab = (window(town, stack, tmp_path / name)[0] for name in ("laptop", "lab"))
+        laptop, lab = (window(chat_cluster, stack, tmp_path / name)[0] for name in ("laptop", "lab"))
         execute(lab, "/join outro")
         assert unread(lab) == {"@bia": 1}
         execute(laptop, "/join @bia")
@@ -77,19 +77,19 @@ def test_missed_messages_are_reported_in_every_client_until_one_client_has_read_
         laptop.sync_read_positions()
         wait_until(lambda: unread(lab) == {}, "what was read on the laptop is read in the lab")
         laptop.stop_syncing()
-    town.kill()
-    town.begin()
-    town.wait_ready()
-    with Client(town.broker) as client:
+    chat_cluster.kill()
+    chat_cluster.begin()
+    chat_cluster.wait_ready()
+    with Client(chat_cluster.broker) as client:
         assert not any(place.unread for place in client.places("ana").places)
 
 
-def test_page_shows_missed_messages_and_marks_them_as_read_everywhere(town, tmp_path):
-    places = {"broker": town.broker, "proxy": town.proxy, "reference": town.reference}
+def test_page_shows_missed_messages_and_marks_them_as_read_everywhere(chat_cluster, tmp_path):
+    places = {"broker": chat_cluster.broker, "proxy": chat_cluster.proxy, "reference": chat_cluster.reference}
     with ExitStack() as stack:
-        laptop, _greeting = window(town, stack, tmp_path)
+        laptop, _greeting = window(chat_cluster, stack, tmp_path)
         execute(laptop, "/join outro")
-        with Client(town.broker) as bia:
+        with Client(chat_cluster.broker) as bia:
             bia.publish("bia", "geral", "ana, one")
         wait_until(lambda: unread(laptop) == {"geral": 1}, "the message arrives on the laptop")
         page = stack.enter_context(closing(TabPrompts(lambda _machine: NetworkChat(**places), ControlClient(tmp_path))))

@@ -38,8 +38,8 @@ def test_reference_answers_on_both_of_its_ports(cluster, connect):
     assert [{row["name"] for row in rows} for rows in lists] == [{s.name for s in cluster.servers}] * 2
 
 
-def test_external_server_gets_a_unique_rank_and_keeps_it(cluster, connect, fresh):
-    reference, name = connect(cluster.reference), fresh("estrangeiro")
+def test_external_server_gets_a_unique_rank_and_keeps_it(cluster, connect, unique_name):
+    reference, name = connect(cluster.reference), unique_name("estrangeiro")
     ranks = [reference.ask("rank", user=name)["rank"] for _ in range(2)]
     assert ranks[0] == ranks[1] > 3
     assert reference.ask("heartbeat", user=name)["status"] == "OK"
@@ -56,8 +56,8 @@ def test_every_server_answers_clock_election_and_status_requests(cluster, connec
         assert peer.ask("status").keys() >= {"role", "epoch", "commit", "applied", "voters", "coordinator"}
 
 
-def test_every_server_answers_reads_on_its_own_address(cluster, client, connect, fresh):
-    user, channel = fresh("ana"), fresh("geral")
+def test_every_server_answers_reads_on_its_own_address(cluster, client, connect, unique_name):
+    user, channel = unique_name("ana"), unique_name("geral")
     client.write("login", user=user)
     client.write("channel", channel=channel)
     index = client.write("publish", user=user, channel=channel, message="oi")["index"]

@@ -17,11 +17,11 @@ from tests.system.view_reader import JSON, MSGPACK, TEXT, XPUB, Reader
 
 
 @pytest.fixture
-def speak(connect, fresh):
+def speak(connect, unique_name):
     """Makes somebody who speaks in a channel of their own."""
 
     def make(cluster):
-        user, channel = fresh("ana"), fresh("praça")
+        user, channel = unique_name("ana"), unique_name("praça")
         client = connect(cluster.broker)
         client.write("login", user=user)
         client.write("channel", channel=channel)

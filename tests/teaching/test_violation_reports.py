@@ -23,9 +23,9 @@ class Watching:
 
     def __init__(self, folder):
         self.seen: list[Event] = []
-        self.said: list[str] = []
+        self.notices: list[str] = []
         self.ring = EventRing()
-        self.watch = MonitoringSink(self.seen.append, HEADER, self.said.append, self.ring, folder)
+        self.watch = MonitoringSink(self.seen.append, HEADER, self.notices.append, self.ring, folder)
 
     def happen(self, *events):
         for event in events:
@@ -42,7 +42,7 @@ def watched(tmp_path):
 def test_events_that_break_no_rule_are_passed_on_without_a_warning(watched, tmp_path):
     watched.happen(BrokerOpened(role="broker", start=2), established("s1", 1))
     assert len(watched.seen) == 2
-    assert watched.said == []
+    assert watched.notices == []
     assert not list((tmp_path / "data").glob("violation*"))
 
 
@@ -56,8 +56,8 @@ def test_violation_is_shown_on_screen_and_saved_in_the_journal_and_in_a_dump(wat
     assert header == HEADER
     assert set(map(type, events)) == {RoleChanged, Violated}
     assert {first, second, violation} == set(events)
-    assert "s2:1" in watched.said[0]
-    assert "violation-1.jsonl" in watched.said[1]
+    assert "s2:1" in watched.notices[0]
+    assert "violation-1.jsonl" in watched.notices[1]
 
 
 def test_number_of_violation_dumps_is_limited(watched, tmp_path):
@@ -69,4 +69,4 @@ def test_number_of_violation_dumps_is_limited(watched, tmp_path):
 def test_violation_dump_that_cannot_be_written_is_reported(watched, tmp_path):
     (tmp_path / "data").rmdir()
     watched.happen(established("s1", 1), established("s2", 1))
-    assert any("violation-1.jsonl" in sentence for sentence in watched.said)
+    assert any("violation-1.jsonl" in sentence for sentence in watched.notices)

@@ -22,8 +22,8 @@ from coreto.client.client import Client
 from coreto.wire.log import Epoch
 from scripts.measuring.flood import CHANNEL, USER, Flood
 from scripts.measuring.inside import AllInOne
-from scripts.measuring.steps import a_village, wait_for_coordinator
-from tests.faults.village import CrashableCluster
+from scripts.measuring.steps import crashable_cluster, wait_for_coordinator
+from tests.faults.crashable_cluster import CrashableCluster
 from tests.support.plain import Context
 from tests.support.ports import accepts
 from tests.support.waiting import wait_until
@@ -44,29 +44,29 @@ def killed_inside(cluster: AllInOne, name: str) -> Callable[[], None]:
     return lambda: cluster.start(name)
 
 
-def killed(village: CrashableCluster, name: str) -> Callable[[], None]:
+def killed(process_cluster: CrashableCluster, name: str) -> Callable[[], None]:
     """Kill a server; return a function that starts it again."""
-    village.kill(name)
-    return lambda: village.start(name)
+    process_cluster.kill(name)
+    return lambda: process_cluster.start(name)
 
 
-def stopped(village: CrashableCluster, name: str) -> Callable[[], None]:
+def stopped(process_cluster: CrashableCluster, name: str) -> Callable[[], None]:
     """Pause a server; return a function that resumes it."""
-    village.send(name, signal.SIGSTOP)
-    return lambda: village.send(name, signal.SIGCONT)
+    process_cluster.send(name, signal.SIGSTOP)
+    return lambda: process_cluster.send(name, signal.SIGCONT)
 
 
 WAYS: dict[str, Callable[[CrashableCluster, str], Callable[[], None]]] = {"killed": killed, "stopped": stopped}
 """The ways to lose the coordinator."""
 
 
-def trial(village: V, writer: Flood, lose: Callable[[V, str], Callable[[], None]]) -> float:
+def trial(process_cluster: V, writer: Flood, lose: Callable[[V, str], Callable[[], None]]) -> float:
     """Kill or pause the coordinator once; return the seconds to the next acknowledged write."""
-    name = wait_for_coordinator(village)
-    status = village.statuses()[name]
+    name = wait_for_coordinator(process_cluster)
+    status = process_cluster.statuses()[name]
     epoch = Epoch(status["epoch"], status["epoch_id"])
     began = time.monotonic()
-    bring_back = lose(village, name)
+    bring_back = lose(process_cluster, name)
     try:
         wait_until(lambda: first_newer(writer, epoch), "a write after the loss", TRIAL_SECONDS)
     finally:
@@ -74,11 +74,11 @@ def trial(village: V, writer: Flood, lose: Callable[[V, str], Callable[[], None]
     return (first_newer(writer, epoch) or began) - began
 
 
-def without_broker(village: CrashableCluster | AllInOne) -> float:
+def without_broker(process_cluster: CrashableCluster | AllInOne) -> float:
     """Kill the broker while our client writes; return the seconds to the first acknowledged write without it."""
-    wait_for_coordinator(village)
-    killing = threading.Thread(target=village.kill, args=("broker",))
-    with Client(village.broker) as client:
+    wait_for_coordinator(process_cluster)
+    killing = threading.Thread(target=process_cluster.kill, args=("broker",))
+    with Client(process_cluster.broker) as client:
         wait_until(lambda: client.publish(USER, CHANNEL, "before") and not client.entrance, "a write", TRIAL_SECONDS)
         began = time.monotonic()
         killing.start()
@@ -86,10 +86,10 @@ def without_broker(village: CrashableCluster | AllInOne) -> float:
             client.publish(USER, CHANNEL, "meanwhile")
         seconds = time.monotonic() - began
     killing.join()
-    village.start("broker")
-    port = int(village.broker.rpartition(":")[2])
+    process_cluster.start("broker")
+    port = int(process_cluster.broker.rpartition(":")[2])
     wait_until(lambda: accepts(port), "the broker listens again", TRIAL_SECONDS)
-    with Client(village.broker, through="broker") as client:
+    with Client(process_cluster.broker, through="broker") as client:
         client.publish(USER, CHANNEL, "after")
     return seconds
 
@@ -109,20 +109,22 @@ def main() -> None:
     parser.add_argument("--trials", type=int, default=20, help="for each way to lose it (default: 20)")
     parser.add_argument("--servers", type=int, default=3, choices=(3, 5), help="3 or 5 (default: 3)")
     options = parser.parse_args()
-    with a_village(options.servers) as (village, context):
+    with crashable_cluster(options.servers) as (process_cluster, context):
         for way, lose in WAYS.items():
-            measure(way, village, context, lose, options.trials)
-        tell("broker killed", (without_broker(village) for _trial in range(options.trials)))
+            measure(way, process_cluster, context, lose, options.trials)
+        tell("broker killed", (without_broker(process_cluster) for _trial in range(options.trials)))
     with AllInOne() as (cluster, context):
         measure("/kill in coreto up", cluster, context, killed_inside, options.trials)
         tell("/kill broker in coreto up", (without_broker(cluster) for _trial in range(options.trials)))
 
 
-def measure(way: str, village: V, context: Context, lose: Callable[[V, str], Callable[[], None]], trials: int) -> None:
+def measure(
+    way: str, process_cluster: V, context: Context, lose: Callable[[V, str], Callable[[], None]], trials: int
+) -> None:
     """Measure one way to lose the coordinator, and print the times."""
-    writer = Flood(context, village.broker, outstanding=1)
+    writer = Flood(context, process_cluster.broker, outstanding=1)
     writer.start()
-    tell(way, (trial(village, writer, lose) for _trial in range(trials)))
+    tell(way, (trial(process_cluster, writer, lose) for _trial in range(trials)))
     writer.finish()
 
 

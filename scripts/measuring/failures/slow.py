@@ -27,7 +27,7 @@ from typing import NamedTuple
 from scripts.measuring.flood import CHANNEL, USER
 from scripts.measuring.peers import drive_etcd, drive_nats
 from scripts.measuring.peers.systems import etcd_cluster, nats_cluster
-from scripts.measuring.steps import a_village, wait_for_coordinator
+from scripts.measuring.steps import crashable_cluster, wait_for_coordinator
 from tests.support.plain import PlainClient
 
 RUNNING_SECONDS = 0.03
@@ -43,8 +43,11 @@ class Cluster(NamedTuple):
 
 @contextmanager
 def coreto(_folder: Path) -> Iterator[Cluster]:
-    with a_village(3) as (village, context), closing(PlainClient(context, village.broker)) as client:
-        leader = village.running[wait_for_coordinator(village)].process
+    with (
+        crashable_cluster(3) as (process_cluster, context),
+        closing(PlainClient(context, process_cluster.broker)) as client,
+    ):
+        leader = process_cluster.running[wait_for_coordinator(process_cluster)].process
         yield Cluster(
             leader.pid, lambda: client.ask("publish", user=USER, channel=CHANNEL, message="oi")["status"] == "OK"
         )

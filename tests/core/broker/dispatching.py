@@ -139,7 +139,7 @@ class Broker:
         work, self.work = self.work, {}
         return [(link, item.number) for link, items in work.items() for item in items]
 
-    def told(self) -> list[tuple[str, str]]:
+    def take_reply_codes(self) -> list[tuple[str, str]]:
         """Return the answers to clients since the last call, as pairs of client and code."""
         replies, self.replies = self.replies, []
         return [(name, str(data.get("code"))) for name, data in replies]

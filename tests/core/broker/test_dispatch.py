@@ -114,7 +114,7 @@ def test_session_read_is_refused_if_the_broker_is_not_registered_in_time():
     broker.ready("a")
     broker.request(READ)
     broker.wait(DEFAULTS.broker_budget + 0.1, "b")
-    assert broker.told() == [("x", "no_coordinator")]
+    assert broker.take_reply_codes() == [("x", "no_coordinator")]
     assert broker.copies() == []
 
 
@@ -243,7 +243,7 @@ def test_read_is_sent_without_a_broker_key(broker):
 def test_broker_refuses_a_request_that_breaks_a_rule(raw):
     broker = Broker()
     broker.request(raw)
-    assert broker.told() == [("x", "bad_request")]
+    assert broker.take_reply_codes() == [("x", "bad_request")]
 
 
 def test_answers_to_an_earlier_run_of_the_broker_are_ignored(broker):
@@ -253,6 +253,6 @@ def test_answers_to_an_earlier_run_of_the_broker_are_ignored(broker):
     stale = Answers(broker="another life", items=(AnswerItem(-1, "ok", 9, body),))
     broker.machine.on_answers(b"a", stale, broker.now)
     broker.flush()
-    assert broker.told() == []
+    assert broker.take_reply_codes() == []
     broker.answer("a", -1, "ok", 9)
-    assert broker.told() == [("x", "ok")]
+    assert broker.take_reply_codes() == [("x", "ok")]

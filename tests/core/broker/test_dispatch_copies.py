@@ -21,7 +21,7 @@ DEFINITE = ["no_quorum", "no_coordinator", "overloaded"]
 def test_client_gets_the_first_definite_answer(broker, code):
     broker.request(WRITE)
     broker.answer("a", 1, code, 9)
-    assert broker.told() == [("x", code)]
+    assert broker.take_reply_codes() == [("x", code)]
 
 
 def test_answer_that_arrives_after_the_first_definite_one_is_ignored(broker):
@@ -29,7 +29,7 @@ def test_answer_that_arrives_after_the_first_definite_one_is_ignored(broker):
     broker.answer("a", 1, "ok", 9)
     broker.answer("a", 1, "ok", 9)
     broker.answer("b", 1, "no_quorum")
-    assert broker.told() == [("x", "ok")]
+    assert broker.take_reply_codes() == [("x", "ok")]
 
 
 @pytest.mark.parametrize("code", ["no_quorum", "no_coordinator", "unknown"])
@@ -38,7 +38,7 @@ def test_request_refused_for_lack_of_a_coordinator_is_sent_to_another_server(bro
     broker.copies()
     broker.answer("a", 1, code)
     assert len(broker.copies()) == 1
-    assert broker.told() == []
+    assert broker.take_reply_codes() == []
 
 
 def test_repeated_refusal_of_the_same_copy_counts_only_once():
@@ -49,9 +49,9 @@ def test_repeated_refusal_of_the_same_copy_counts_only_once():
         broker.answer("a", 1, "no_quorum", copy=min(copy, DEFAULTS.copies_max - 1))
         broker.answer("a", 1, "no_quorum", copy=1)
     assert len(broker.copies()) == DEFAULTS.copies_max
-    assert broker.told() == []
+    assert broker.take_reply_codes() == []
     broker.answer("a", 1, "ok", 9)
-    assert broker.told() == [("x", "ok")]
+    assert broker.take_reply_codes() == [("x", "ok")]
 
 
 def test_request_refused_because_of_overload_is_not_sent_to_another_server(broker):
@@ -59,7 +59,7 @@ def test_request_refused_because_of_overload_is_not_sent_to_another_server(broke
     broker.copies()
     broker.answer("a", 1, "overloaded")
     assert broker.copies() == []
-    assert broker.told() == [("x", "overloaded")]
+    assert broker.take_reply_codes() == [("x", "overloaded")]
 
 
 def test_request_is_sent_to_another_server_as_soon_as_the_link_to_the_first_breaks(broker):
@@ -127,9 +127,9 @@ def test_client_gets_success_if_one_copy_succeeds_and_another_is_refused(broker)
     broker.wait(1.6, "a", "b", "c")
     assert len(broker.copies()) == 2
     broker.answer("a", 1, "no_quorum")
-    assert broker.told() == []
+    assert broker.take_reply_codes() == []
     broker.answer("a", 1, "ok", 9)
-    assert broker.told() == [("x", "ok")]
+    assert broker.take_reply_codes() == [("x", "ok")]
 
 
 def test_outcome_is_unknown_if_one_copy_of_a_request_is_lost_and_another_is_refused(broker):
@@ -137,9 +137,9 @@ def test_outcome_is_unknown_if_one_copy_of_a_request_is_lost_and_another_is_refu
     broker.request(WRITE)
     broker.broken("a")
     broker.answer(broker.copies()[-1][0], 1, "overloaded")
-    assert broker.told() == []
+    assert broker.take_reply_codes() == []
     broker.wait(5.0, "b", "c")
-    assert broker.told() == [("x", "unknown")]
+    assert broker.take_reply_codes() == [("x", "unknown")]
 
 
 def test_client_gets_the_refusal_if_every_copy_is_refused(broker):
@@ -147,7 +147,7 @@ def test_client_gets_the_refusal_if_every_copy_is_refused(broker):
     for _ in range(DEFAULTS.copies_max):
         ((link, _),) = broker.copies()
         broker.answer(link, 1, "no_quorum")
-    assert broker.told() == [("x", "no_quorum")]
+    assert broker.take_reply_codes() == [("x", "no_quorum")]
 
 
 def test_outcome_stays_unknown_after_a_late_refusal_of_a_lost_copy(broker):
@@ -156,16 +156,16 @@ def test_outcome_stays_unknown_after_a_late_refusal_of_a_lost_copy(broker):
     broker.answer("a", 1, "unknown")
     broker.answer("a", 1, "no_quorum")
     broker.wait(5.0, "a")
-    assert broker.told() == [("x", "unknown")]
+    assert broker.take_reply_codes() == [("x", "unknown")]
 
 
 def test_outcome_of_a_sent_write_is_unknown_if_no_server_is_alive(broker):
     """Scenario S33: a plain REQ client gets its answer within 5 s."""
     broker.request(WRITE)
     broker.wait(DEFAULTS.broker_budget - 0.2)
-    assert broker.told() == []
+    assert broker.take_reply_codes() == []
     broker.wait(0.3)
-    assert broker.told() == [("x", "unknown")]
+    assert broker.take_reply_codes() == [("x", "unknown")]
 
 
 def test_unsent_write_is_refused_if_no_server_is_alive():
@@ -173,7 +173,7 @@ def test_unsent_write_is_refused_if_no_server_is_alive():
     broker = Broker()
     broker.request(WRITE)
     broker.wait(4.6)
-    assert broker.told() == [("x", "no_coordinator")]
+    assert broker.take_reply_codes() == [("x", "no_coordinator")]
     broker.ready("a", leads=True)
     broker.register_session()
     assert broker.copies() == [], "never logged afterwards"
@@ -186,7 +186,7 @@ def test_outcome_of_a_read_is_never_unknown(broker):
     broker.broken("b")
     broker.broken("c")
     broker.wait(4.6)
-    assert broker.told() == [("x", "no_coordinator")]
+    assert broker.take_reply_codes() == [("x", "no_coordinator")]
 
 
 @pytest.mark.parametrize("service", sorted(MEMBERSHIP_CHANGES))
@@ -195,7 +195,7 @@ def test_outcome_of_a_sent_change_of_the_members_is_unknown_if_no_server_answers
     broker.request(request(service, name="s1"))
     broker.broken("a")
     broker.wait(4.6)
-    assert broker.told() == [("x", "unknown")]
+    assert broker.take_reply_codes() == [("x", "unknown")]
 
 
 def test_read_refused_by_every_server_is_answered_with_the_last_refusal(broker):
@@ -203,7 +203,7 @@ def test_read_refused_by_every_server_is_answered_with_the_last_refusal(broker):
     for _ in range(DEFAULTS.copies_max):
         ((link, _),) = broker.copies()
         broker.answer(link, -1, "no_quorum")
-    assert broker.told() == [("x", "no_quorum")]
+    assert broker.take_reply_codes() == [("x", "no_quorum")]
 
 
 @pytest.mark.parametrize("raw", [WRITE, READ])
@@ -215,7 +215,7 @@ def test_every_request_is_answered_once_whatever_the_servers_answer(raw):
             for link, number in broker.copies():
                 broker.answer(link, number, code, 5)
             broker.wait(1.0, "a", "b")
-        assert len(broker.told()) == 1, code
+        assert len(broker.take_reply_codes()) == 1, code
 
 
 def test_only_servers_with_unanswered_requests_are_probed(broker):
@@ -239,7 +239,7 @@ def test_copies_that_could_not_be_sent_do_not_count_towards_the_limit(broker):
         broker.ready(name, leads=True)
     ((name, number),) = broker.copies()
     broker.answer(name, number, "ok", 7)
-    assert broker.told() == [("x", "ok")]
+    assert broker.take_reply_codes() == [("x", "ok")]
 
 
 @pytest.mark.parametrize("turns_first", [True, False])
@@ -251,7 +251,7 @@ def test_time_while_the_broker_was_suspended_counts_towards_the_request_timeout(
         broker.machine.tick(broker.now)
     broker.request(WRITE)
     broker.wait(DEFAULTS.broker_budget - min(still, DEFAULTS.broker_budget - DEFAULTS.copy_left_min) + 0.1, "a")
-    assert [name for name, _code in broker.told()] == ["x"]
+    assert [name for name, _code in broker.take_reply_codes()] == ["x"]
 
 
 # Repetitions by the client.
@@ -263,7 +263,7 @@ def test_repeated_write_waits_for_the_answer_to_its_first_attempt(broker):
         broker.request(request("login", user="ana", id="1"), name)
     assert broker.copies() == [("a", 1)]
     broker.answer("a", 1, "refused")
-    assert broker.told() == [("old connection", "refused"), ("new connection", "refused")]
+    assert broker.take_reply_codes() == [("old connection", "refused"), ("new connection", "refused")]
 
 
 def test_write_with_the_same_id_and_different_content_is_a_separate_request(broker):
@@ -292,7 +292,7 @@ def test_write_without_a_majority_is_refused_by_a_voter_instead_of_waiting_at_a_
     for _ in range(DEFAULTS.copies_max):
         assert [link for link, _item in broker.copies()] == ["b"]
         broker.answer("b", 1, "no_quorum")
-    assert broker.told() == [("x", "no_quorum")]
+    assert broker.take_reply_codes() == [("x", "no_quorum")]
 
 
 def test_request_is_not_resent_to_a_server_that_connects_just_before_the_deadline():
@@ -304,7 +304,7 @@ def test_request_is_not_resent_to_a_server_that_connects_just_before_the_deadlin
     broker.ready("b", leads=True, counter=2)
     assert broker.copies() == []
     broker.wait(DEFAULTS.copy_left_min, "b")
-    assert broker.told() == [("x", "unknown")]
+    assert broker.take_reply_codes() == [("x", "unknown")]
 
 
 def test_unsent_copy_of_an_answered_request_is_not_sent_again():
@@ -313,4 +313,4 @@ def test_unsent_copy_of_an_answered_request_is_not_sent_again():
     broker.answer("a", 1, "ok", index=3)
     broker.copies()
     broker.unsent("a")
-    assert (broker.copies(), broker.told()) == ([], [("x", "ok")])
+    assert (broker.copies(), broker.take_reply_codes()) == ([], [("x", "ok")])

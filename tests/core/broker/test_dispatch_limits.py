@@ -32,12 +32,12 @@ def broker():
 def test_number_of_open_writes_is_limited(broker):
     for _ in range(PENDING_WRITES_MAX):
         broker.request(WRITE)
-    assert broker.told() == []
+    assert broker.take_reply_codes() == []
     broker.request(WRITE, "late")
-    assert broker.told() == [("late", "overloaded")]
+    assert broker.take_reply_codes() == [("late", "overloaded")]
     broker.answer("a", 1, "ok", 9)
     broker.request(WRITE, "later")
-    assert broker.told() == [("x", "ok")]
+    assert broker.take_reply_codes() == [("x", "ok")]
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ def test_waiting_reads_leave_room_for_other_requests():
     for number in range(BLOCKED_READS_MAX):
         broker.machine.on_request(client(str(number)), READ, broker.now)
     broker.request(READ, "late")
-    assert broker.told() == [("late", "overloaded")]
+    assert broker.take_reply_codes() == [("late", "overloaded")]
     broker.request(request("status"))
     assert broker.copies() == [("a", -BLOCKED_READS_MAX - 1)]
 
@@ -75,7 +75,7 @@ def test_number_of_open_reads_is_limited(broker):
         broker.machine.on_request(client(), READ, broker.now)
     broker.flush()
     broker.request(READ, "late")
-    assert broker.told() == [("late", "overloaded")]
+    assert broker.take_reply_codes() == [("late", "overloaded")]
 
 
 def test_write_too_far_ahead_of_the_oldest_unanswered_write_is_refused(broker, monkeypatch):
@@ -86,12 +86,12 @@ def test_write_too_far_ahead_of_the_oldest_unanswered_write_is_refused(broker, m
     for n in range(2, seq_window + 1):
         broker.request(WRITE)
         broker.answer("a", n, "ok", 9)
-    assert "overloaded" not in {code for _, code in broker.told()}
+    assert "overloaded" not in {code for _, code in broker.take_reply_codes()}
     broker.request(WRITE, "late")
-    assert broker.told() == [("late", "overloaded")]
+    assert broker.take_reply_codes() == [("late", "overloaded")]
     broker.answer("a", 1, "ok", 9)
     broker.request(WRITE, "later")
-    assert broker.told() == [("slow", "ok")]
+    assert broker.take_reply_codes() == [("slow", "ok")]
 
 
 @pytest.mark.parametrize("raw", [WRITE, READ])
@@ -101,9 +101,9 @@ def test_too_many_requests_from_one_client_are_refused_after_a_delay(raw):
         broker.request(raw, "flooding")
     broker.request(raw, "other")
     assert len(broker.work["a"]) == BURST + 1, "the last one of the flooding client went to no server"
-    assert broker.told() == []
+    assert broker.take_reply_codes() == []
     broker.wait(REFUSAL_DELAY_MIN + 0.1, "a")
-    assert broker.told() == [("flooding", "overloaded")]
+    assert broker.take_reply_codes() == [("flooding", "overloaded")]
 
 
 # What clients have seen.

@@ -49,7 +49,7 @@ class Table:
                 self.sent.append((effect.number, effect.raw))
                 self.machine.on_sent(effect.number)
 
-    def told(self):
+    def reply_codes(self):
         """To whom the broker itself said what."""
         return [(name, read_reply(body)[1]["code"]) for name, body in self.replies]
 
@@ -99,7 +99,7 @@ def test_outcome_is_unknown_if_the_server_does_not_answer(table):
     table.wait(BUDGET - 0.01)
     assert table.replies == []
     table.wait(0.02)
-    assert table.told() == [("x", "unknown")]
+    assert table.reply_codes() == [("x", "unknown")]
 
 
 def test_error_for_an_unknown_outcome_does_not_advise_repeating_the_request(table):
@@ -115,14 +115,14 @@ def test_answer_after_the_time_limit_is_ignored(table):
     table.request()
     table.wait(BUDGET + 0.01)
     table.answer(1)
-    assert table.told() == [("x", "unknown")]
+    assert table.reply_codes() == [("x", "unknown")]
 
 
 def test_request_that_no_server_could_receive_is_refused_and_never_sent():
     table = Table(room=0)
     table.request()
     table.wait(BUDGET + 0.01)
-    assert table.told() == [("x", "no_coordinator")]
+    assert table.reply_codes() == [("x", "no_coordinator")]
     table.room = 5
     table.wait(1.0)
     assert table.sent == []
@@ -152,7 +152,7 @@ def test_request_above_the_limit_is_refused_because_of_overload():
     for number in range(PENDING_MAX):
         table.machine.on_request((b"%d" % number, b""), RAW, table.now)
     table.request("late")
-    assert table.told() == [("late", "overloaded")]
+    assert table.reply_codes() == [("late", "overloaded")]
     table.room = PENDING_MAX + 1
     table.turn()
     assert len(table.sent) == PENDING_MAX
@@ -173,7 +173,7 @@ def test_malformed_request_is_passed_to_the_server(table):
     table.request(raw=b"\xff\xff")
     assert table.sent == [(1, b"\xff\xff")]
     table.wait(BUDGET + 0.01)
-    assert table.told() == [("x", "unknown")]
+    assert table.reply_codes() == [("x", "unknown")]
 
 
 # Beside our servers.

@@ -16,7 +16,7 @@ class Role:
         self.now = 100.0
         self.machine = ServedCluster(PATIENCE, cluster)
 
-    def hear(self, cluster, *, was_served=False):
+    def receive(self, cluster, *, was_served=False):
         """Return what becomes of a server that sends a heartbeat."""
         if self.machine.on_heartbeat(cluster, self.now, was_served=was_served):
             return "served"
@@ -27,7 +27,7 @@ class Role:
         found = {}
         for _ in range(round(seconds / STEP)):
             self.now += STEP
-            found = {cluster: self.hear(cluster) for cluster in clusters}
+            found = {cluster: self.receive(cluster) for cluster in clusters}
         return found
 
 
@@ -35,27 +35,27 @@ class Role:
 def role():
     """A role that has served the cluster `ours` for a minute."""
     made = Role()
-    made.hear("ours", was_served=True)
+    made.receive("ours", was_served=True)
     made.wait(60.0, "ours")
     return made
 
 
 def test_first_cluster_is_served_after_a_short_delay():
     role = Role()
-    assert role.hear("ours") == "waits"
+    assert role.receive("ours") == "waits"
     assert role.wait(PATIENCE, "ours") == {"ours": "served"}
 
 
 def test_server_of_another_cluster_must_stop_while_the_served_one_is_alive(role):
-    assert role.hear("other") == "waits"
+    assert role.receive("other") == "waits"
     assert role.wait(PATIENCE + STEP, "ours", "other") == {"ours": "served", "other": "stops"}
 
 
 def test_restarted_role_serves_the_cluster_that_was_served_before():
     """Although it hears the other one first."""
     role = Role()
-    assert role.hear("other") == "waits"
-    assert role.hear("ours", was_served=True) == "served"
+    assert role.receive("other") == "waits"
+    assert role.receive("ours", was_served=True) == "served"
     assert role.wait(PATIENCE + STEP, "other", "ours") == {"other": "stops", "ours": "served"}
 
 
@@ -72,18 +72,18 @@ def test_replacement_that_was_refused_before_waits_after_the_old_cluster_has_sto
 
 def test_cluster_whose_servers_all_restart_is_served_immediately(role):
     role.now += REPLACE_AFTER - STEP
-    assert role.hear("other") == "waits"
-    assert role.hear("ours") == "served"
+    assert role.receive("other") == "waits"
+    assert role.receive("ours") == "served"
 
 
 def test_named_cluster_is_the_only_one_that_is_ever_served():
     role = Role("ours")
     assert role.wait(3 * REPLACE_AFTER, "other") == {"other": "stops"}
-    assert role.hear("other", was_served=True) == "stops"
-    assert role.hear("ours") == "served"
+    assert role.receive("other", was_served=True) == "stops"
+    assert role.receive("ours") == "served"
 
 
 def test_number_of_remembered_other_clusters_is_limited(role):
     for number in range(3 * WAITING_MAX):
-        role.hear(f"other{number}")
+        role.receive(f"other{number}")
     assert len(role.machine._waiting) == WAITING_MAX

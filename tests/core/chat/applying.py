@@ -89,7 +89,7 @@ def outcome(applied: Applied) -> Outcome:
     return applied.outcome
 
 
-def told(applied: Applied) -> tuple[str, str, bool]:
+def outcome_summary(applied: Applied) -> tuple[str, str, bool]:
     """Return code and rule of an outcome, and whether it is new."""
     return (
         applied.outcome.code if applied.outcome else "",

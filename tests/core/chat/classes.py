@@ -2,21 +2,23 @@
 
 from coreto.wire.envelope import read_reply
 from coreto.wire.services import TEACHER
-from tests.core.server.chatting import Town
+from tests.core.server.chat_server import ChatServer
 from tests.support.machines import request
 
-ANAS, BIAS = "192.168.0.23", "192.168.0.24"
-OI = {"channel": "geral", "message": "oi"}
-MINE, OTHER = "kfm7-pqa3-zzt9-wec4", "abc2-def3-ghj4-kmn5"
+ANAS_MACHINE, BIAS_MACHINE = "192.168.0.23", "192.168.0.24"
+GREETING = {"channel": "geral", "message": "oi"}
+OWN_CODE, OTHER_CODE = "kfm7-pqa3-zzt9-wec4", "abc2-def3-ghj4-kmn5"
 PRIVATE = "(private message)"
+ACCEPTED = ""
+"""What `write` and `protect` return if no rule refuses the request."""
 
 
-class Class(Town):
+class ModeratedChat(ChatServer):
     """A class whose students write from machines of their own."""
 
     def write(self, user, machine="", **data):
-        """Publish as a student; return the rule that refuses it, empty if none does."""
-        return self.ask(request("publish", user=user, **{**OI, **data}), source=machine).get("rule", "")
+        """Publish as a student; return the rule that refuses it, or `ACCEPTED`."""
+        return self.ask(request("publish", user=user, **{**GREETING, **data}), source=machine).get("rule", ACCEPTED)
 
     def decide(self, action, source=TEACHER, **data):
         """Send a decision; return the answer."""
@@ -30,18 +32,18 @@ class Class(Town):
         return [read_reply(reply.body)[1] for reply in self.replies]
 
     def texts(self):
-        return [row["message"] for row in self.tell("history", channel="geral")["messages"]]
+        return [row["message"] for row in self.send("history", channel="geral")["messages"]]
 
 
-class Room(Class):
-    def protect(self, user, code=MINE, source=ANAS):
-        return self.ask(request("protect", user=user, name_code=code), source=source).get("rule", "")
+class ProtectedChat(ModeratedChat):
+    def protect(self, user, code=OWN_CODE, source=ANAS_MACHINE):
+        return self.ask(request("protect", user=user, name_code=code), source=source).get("rule", ACCEPTED)
 
     def mail(self, user, **data):
-        return [row["message"] for row in self.tell("history", user=user, **data)["messages"]]
+        return [row["message"] for row in self.send("history", user=user, **data)["messages"]]
 
     def found(self, user, **data):
-        return [row["message"] for row in self.tell("search", user=user, text="nota", **data)["messages"]]
+        return [row["message"] for row in self.send("search", user=user, text="nota", **data)["messages"]]
 
     def restart(self):
         self.wait(2 * self.settings.flush_after)

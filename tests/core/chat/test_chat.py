@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.tables import Tables
 from coreto.wire.log import Noop
-from tests.core.chat.applying import Log, outcome, told
+from tests.core.chat.applying import Log, outcome, outcome_summary
 from tests.support.machines import config_of, entry
 
 DONE = ("ok", "", True)
@@ -22,17 +22,17 @@ def log():
 
 
 def test_login_can_be_repeated(log):
-    assert told(log.login("ana")) == DONE
-    assert told(log.login("bia")) == DONE
+    assert outcome_summary(log.login("ana")) == DONE
+    assert outcome_summary(log.login("bia")) == DONE
 
 
 def test_creating_an_existing_channel_is_refused(log):
-    assert told(log.channel("geral")) == ("refused", "channel_exists", True)
+    assert outcome_summary(log.channel("geral")) == ("refused", "channel_exists", True)
 
 
 def test_users_and_channels_share_one_namespace(log):
-    assert told(log.login("geral")) == ("refused", "name_is_channel", True)
-    assert told(log.channel("ana")) == ("refused", "name_is_user", True)
+    assert outcome_summary(log.login("geral")) == ("refused", "name_is_channel", True)
+    assert outcome_summary(log.channel("ana")) == ("refused", "name_is_user", True)
 
 
 def test_outcome_of_a_refused_command_contains_the_log_index_of_the_command(log):
@@ -56,19 +56,19 @@ def test_direct_messages_are_counted_for_each_receiver(log):
 
 
 def test_refused_message_does_not_use_up_a_sequence_number(log):
-    assert told(log.publish(user="nobody")) == ("refused", "sender_unknown", True)
+    assert outcome_summary(log.publish(user="nobody")) == ("refused", "sender_unknown", True)
     assert outcome(log.publish()).seq == 1
 
 
 def test_message_to_an_unknown_receiver_is_refused(log):
-    assert told(log.message("ana", "nobody")) == ("refused", "user_unknown", True)
-    assert told(log.message("ana", "geral")) == ("refused", "user_unknown", True)
+    assert outcome_summary(log.message("ana", "nobody")) == ("refused", "user_unknown", True)
+    assert outcome_summary(log.message("ana", "geral")) == ("refused", "user_unknown", True)
 
 
 def test_message_to_an_unknown_channel_is_refused():
     log = Log()
     log.login("ana")
-    assert told(log.publish()) == ("refused", "channel_unknown", True)
+    assert outcome_summary(log.publish()) == ("refused", "channel_unknown", True)
 
 
 def test_a_repeated_login_keeps_the_messages_of_a_user(log):

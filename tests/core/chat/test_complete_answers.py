@@ -71,7 +71,7 @@ class School(Log):
         self.write(PlaceCommand, "place", READER, place, read=index, uses_ids=True)
         self.read[place] = max(self.read[place], index)
 
-    def say(self, user, place, count=1, text="oi"):
+    def post(self, user, place, count=1, text="oi"):
         """`place` is the conversation as the reader sees it."""
         for _ in range(count):
             if place.startswith("@"):
@@ -117,7 +117,7 @@ def test_random_class_of_300_matches_the_model(seed):
         user = chance.choice(school.others)
         place = chance.choice([f"@{user}", chance.choice(channels)])
         (count,) = chance.choices([1, 3, UNREAD_MAX - 1, UNREAD_MAX, UNREAD_MAX + 1], [50, 25, 1, 1, 1])
-        school.say(chance.choice([user, user, user, READER]), place, count, chance.choice(["oi", f"oi {READER}"]))
+        school.post(chance.choice([user, user, user, READER]), place, count, chance.choice(["oi", f"oi {READER}"]))
         if chance.random() < 0.2:
             school.mark_read(place, school.chat.applied - chance.randrange(3))
         if step == 400:
@@ -133,8 +133,8 @@ def test_random_class_of_300_matches_the_model(seed):
 @around(UNREAD_MAX)
 def test_question_stays_listed_behind_later_messages_that_were_read(size):
     school = School()
-    school.say("u001", "@u001")
-    school.say("u299", "@u299", size)
+    school.post("u001", "@u001")
+    school.post("u299", "@u299", size)
     school.mark_read("@u299", school.chat.applied)
     assert [row.place for row in school.compare().places if row.unread] == ["@u001"]
 
@@ -143,7 +143,7 @@ def test_question_stays_listed_behind_later_messages_that_were_read(size):
 def test_every_sender_is_listed_however_many_users_there_are(size):
     school = School(size)
     for user in reversed(school.others):
-        school.say(user, f"@{user}")
+        school.post(user, f"@{user}")
     assert len(school.compare().places) == size - 1
     assert ("peers_after" in school.ask("places", {"user": READER})) == (size > PEERS_MAX)
     old_broker = Pager(lambda service, query: school.ask(service, query | {"peers_after": ""}), "here")
@@ -154,7 +154,7 @@ def test_every_sender_is_listed_however_many_users_there_are(size):
 def test_long_unopened_chats_are_paged(size):
     school = School()
     for user in school.others[:size]:
-        school.say(user, f"@{user}", UNREAD_MAX)
+        school.post(user, f"@{user}", UNREAD_MAX)
     assert len(school.compare().places) == size
     assert ("omitted" in school.ask("places", {"user": READER})) == (size * UNREAD_MAX > NEW_CHAT_MESSAGES_MAX)
 
@@ -164,8 +164,8 @@ def test_long_unopened_chats_are_paged(size):
 def test_conversation_stays_listed_after_a_flood_of_uncounted_messages(size, place, flooder):
     school = School()
     school.join_new("geral")
-    school.say("u001", place)
-    school.say(flooder, place, size)
+    school.post("u001", place)
+    school.post(flooder, place, size)
     assert school.compare(ignored=["u002"]).partial == (size >= SKIPPED_MAX + UNREAD_MAX)
 
 
@@ -173,7 +173,7 @@ def test_conversation_stays_listed_after_a_flood_of_uncounted_messages(size, pla
 def test_ignored_users_are_left_out_and_too_many_make_the_answer_partial(size):
     school = School()
     for user in school.others:
-        school.say(user, f"@{user}")
+        school.post(user, f"@{user}")
     state = school.compare(ignored=school.others[:size])
     assert len(state.places) == len(school.others) - size
     assert state.partial == (size > IGNORED_MAX)
@@ -184,7 +184,7 @@ def test_requested_conversations_that_do_not_fit_are_omitted_again(size):
     school = School()
     names = [f"@{user}" for user in school.others[:size]]
     for name in names:
-        school.say(name[1:], name)
+        school.post(name[1:], name)
     reply = school.ask("places", {"user": READER, "only": names})
     assert [row["place"] for row in reply["places"]] + reply.get("omitted", []) == names
 
@@ -210,17 +210,17 @@ def test_active_users_are_partial_until_the_forgotten_ones_have_expired(size, mo
     school = School(size)
     assert school.compare().active_partial == (size > 300)
     school.now += 601
-    school.say(school.others[-1], f"@{school.others[-1]}")
+    school.post(school.others[-1], f"@{school.others[-1]}")
     assert not school.compare().active_partial
 
 
 @pytest.mark.parametrize(("flood", "partial_answers"), [(520, [False, False]), (2000, [True, False])])
 def test_restarted_server_finds_the_active_users_behind_a_flood(flood, partial_answers):
     school = School()
-    school.say("u001", "@u001", flood)
+    school.post("u001", "@u001", flood)
     assert not school.compare().active_partial
     school.restart()
-    school.say("u002", "@u002")
+    school.post("u002", "@u002")
     assert [school.compare().active_partial for _ in partial_answers] == partial_answers
 
 
@@ -228,7 +228,7 @@ def test_restarted_server_finds_the_active_users_behind_a_flood(flood, partial_a
 def test_history_is_paged(size):
     school = School()
     school.join_new("geral")
-    school.say("u001", "geral", size)
+    school.post("u001", "geral", size)
     assert [row.seq for row in school.pager.history({"channel": "geral"}, 1000)] == list(range(1, size + 1))
 
 

@@ -5,7 +5,7 @@ import pytest
 from coreto.core.chat.deduplication import FORGET_EVERY, ID_WINDOW
 from coreto.core.chat.legacy_ids import OLD_SESSIONS_MAX
 from coreto.wire.log import Command, OldCommand, RequestKey
-from tests.core.chat.applying import Log, outcome, told
+from tests.core.chat.applying import Log, outcome, outcome_summary
 
 ONCE, AGAIN = ("ok", "", True), ("ok", "", False)
 
@@ -23,14 +23,14 @@ def test_retry_with_the_same_id_takes_effect_once(log):
     first = log.publish("oi", "mine")
     log.skip(2)
     again = log.publish("oi", "mine")
-    assert (told(first), told(again)) == (ONCE, AGAIN)
+    assert (outcome_summary(first), outcome_summary(again)) == (ONCE, AGAIN)
     assert outcome(again) == outcome(first)
     assert len(log.rows("messages")) == 1
 
 
 def test_request_repeated_without_an_id_is_a_new_request(log):
-    assert told(log.publish("oi")) == ONCE
-    assert told(log.publish("oi")) == ONCE
+    assert outcome_summary(log.publish("oi")) == ONCE
+    assert outcome_summary(log.publish("oi")) == ONCE
 
 
 def test_reusing_the_request_ids_of_another_user_does_not_block_that_user(log):
@@ -38,7 +38,7 @@ def test_reusing_the_request_ids_of_another_user_does_not_block_that_user(log):
     for n in range(300):
         log.publish("mine now", f"abcdefghijklmnopqrstuv:{n}")
         log.publish("mine now", f"abcdefghijklmnopqrstuv:{n}", user="bia")
-    assert told(log.publish("oi", "abcdefghijklmnopqrstuv:7")) == ONCE
+    assert outcome_summary(log.publish("oi", "abcdefghijklmnopqrstuv:7")) == ONCE
 
 
 @pytest.mark.parametrize("request_id", ["mine", "abcdefghijklmnopqrstuv:0"])
@@ -47,25 +47,25 @@ def test_retry_after_a_server_upgrade_takes_effect_once(log, request_id):
     first = log.publish("oi", request_id)
     log.command = Command
     assert outcome(log.publish("oi", request_id)) == outcome(first)
-    assert told(log.publish("other", request_id)) == ONCE
+    assert outcome_summary(log.publish("other", request_id)) == ONCE
     assert len(log.rows("messages")) == 2
 
 
 def test_two_clients_that_use_the_same_request_id_each_create_their_channel(log):
-    assert told(log.channel("redes", "1")) == ONCE
-    assert told(log.channel("lab", "1")) == ONCE
+    assert outcome_summary(log.channel("redes", "1")) == ONCE
+    assert outcome_summary(log.channel("lab", "1")) == ONCE
 
 
 def test_retry_is_recognised_after_requests_of_many_other_clients(log):
     log.publish("oi", "abcdefghijklmnopqrstuv:0")
     for number in range(OLD_SESSIONS_MAX + 104):
         log.publish("oi", f"{number:022d}:0")
-    assert told(log.publish("oi", "abcdefghijklmnopqrstuv:0")) == AGAIN
+    assert outcome_summary(log.publish("oi", "abcdefghijklmnopqrstuv:0")) == AGAIN
 
 
 def test_refused_request_may_succeed_when_it_is_repeated(log):
     def publish():
-        return told(log.apply(Command("publish", log.key(), "1", "ana", "redes", "oi")))
+        return outcome_summary(log.apply(Command("publish", log.key(), "1", "ana", "redes", "oi")))
 
     assert publish() == ("refused", "channel_unknown", True)
     log.channel("redes")
@@ -77,9 +77,9 @@ def test_late_copy_of_a_refused_command_has_no_effect(log):
     """Its sender has already received the answer that nothing was stored."""
     floor = log.n + 1
     early, late = RequestKey(log.session_id, floor, floor), RequestKey(log.session_id, floor + 1, floor)
-    assert told(log.apply(Command("publish", late, "1", "ana", "redes", "oi")))[0] == "refused"
+    assert outcome_summary(log.apply(Command("publish", late, "1", "ana", "redes", "oi")))[0] == "refused"
     log.apply(Command("channel", RequestKey(log.session_id, floor + 2, floor), target="redes"))
-    assert told(log.apply(Command("publish", early, "1", "ana", "redes", "oi")))[0] == "refused"
+    assert outcome_summary(log.apply(Command("publish", early, "1", "ana", "redes", "oi")))[0] == "refused"
     assert not any(topic == "redes" for topic, _ in log.rows("messages"))
 
 
@@ -87,9 +87,9 @@ def test_late_copy_of_a_refused_command_has_no_effect(log):
 def test_request_refused_at_one_entrance_is_reevaluated_at_the_other(log, is_direct_first):
     older, newer = log.open(), log.open()
     first, second = RequestKey(newer, 1, 1 + is_direct_first), RequestKey(older, 1, 2 - is_direct_first)
-    assert told(log.apply(Command("publish", first, "1", "ana", "redes", "oi")))[0] == "refused"
+    assert outcome_summary(log.apply(Command("publish", first, "1", "ana", "redes", "oi")))[0] == "refused"
     log.channel("redes")
-    assert told(log.apply(Command("publish", second, "1", "ana", "redes", "oi")))[0] == "ok"
+    assert outcome_summary(log.apply(Command("publish", second, "1", "ana", "redes", "oi")))[0] == "ok"
 
 
 def later(at, *positions):
@@ -107,7 +107,7 @@ def later(at, *positions):
 @pytest.mark.parametrize("position", [ID_WINDOW + 7, 2 * ID_WINDOW - 7])
 def test_request_id_is_remembered_for_the_documented_number_of_entries(position):
     log = later(position + ID_WINDOW - 1, position)
-    assert told(log.publish("oi", str(position))) == AGAIN
+    assert outcome_summary(log.publish("oi", str(position))) == AGAIN
 
 
 def test_expired_request_ids_are_removed():

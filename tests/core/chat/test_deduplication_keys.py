@@ -6,7 +6,7 @@ from coreto.core.chat.chat import Chat
 from coreto.core.chat.deduplication import SESSIONS_MAX
 from coreto.core.chat.tables import Tables
 from coreto.wire.log import Command, RequestKey
-from tests.core.chat.applying import Applied, Log, outcome, told
+from tests.core.chat.applying import Applied, Log, outcome, outcome_summary
 from tests.support.machines import entry
 
 IGNORED = Applied(None, is_new=False)
@@ -28,7 +28,7 @@ def test_second_copy_of_a_command_gets_the_outcome_of_the_first_and_has_no_effec
     """G2, and scenario S20: two log copies, one effect."""
     first = log.publish("oi", key=key(log, 3))
     second = log.publish("oi", key=key(log, 3))
-    assert told(first) == ("ok", "", True)
+    assert outcome_summary(first) == ("ok", "", True)
     assert second == Applied(first.outcome, is_new=False)
     assert list(log.rows("messages")) == [("geral", 1)]
 
@@ -65,13 +65,13 @@ def test_retry_of_a_dropped_command_is_executed_once(log):
     """A dropped entry changes nothing, so a retry (new n, same id) is executed exactly once."""
     log.publish("newer", key=key(log, 9, first_unanswered=8))
     log.publish("late", "some id", key=key(log, 7))
-    assert told(log.publish("late", "some id", key=key(log, 10, first_unanswered=8))) == ("ok", "", True)
-    assert told(log.publish("late", "some id", key=key(log, 11, first_unanswered=8))) == ("ok", "", False)
+    assert outcome_summary(log.publish("late", "some id", key=key(log, 10, first_unanswered=8))) == ("ok", "", True)
+    assert outcome_summary(log.publish("late", "some id", key=key(log, 11, first_unanswered=8))) == ("ok", "", False)
 
 
 def test_oldest_unanswered_command_is_still_executed(log):
     log.publish("newer", key=key(log, 9, first_unanswered=8))
-    assert told(log.publish("late", key=key(log, 8))) == ("ok", "", True)
+    assert outcome_summary(log.publish("late", key=key(log, 8))) == ("ok", "", True)
 
 
 def test_late_copy_does_not_lower_the_number_of_the_oldest_unanswered_command(log):
@@ -93,7 +93,7 @@ def test_command_from_an_unknown_session_has_no_effect(log):
 def test_same_command_number_from_another_session_is_a_separate_command(log):
     log.publish("oi", key=key(log, 3))
     other = log.open()
-    assert told(log.publish("oi", key=RequestKey(other, 3, 1))) == ("ok", "", True)
+    assert outcome_summary(log.publish("oi", key=RequestKey(other, 3, 1))) == ("ok", "", True)
 
 
 def test_request_key_is_checked_before_the_client_key(log):
@@ -111,7 +111,7 @@ def test_outcome_of_a_repeated_command_is_also_stored_under_the_new_request_key(
 
 def test_repeated_command_that_was_refused_gets_the_same_refusal(log):
     first = log.channel("geral", key=key(log, 3))
-    assert told(first) == ("refused", "channel_exists", True)
+    assert outcome_summary(first) == ("refused", "channel_exists", True)
     assert log.channel("geral", key=key(log, 3)) == Applied(first.outcome, is_new=False)
 
 

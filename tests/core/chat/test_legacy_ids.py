@@ -5,7 +5,7 @@ import pytest
 from coreto.core.chat.legacy_ids import OLD_ID_EVICTIONS, OLD_ID_WINDOW
 from coreto.core.chat.outcome import content_digest
 from coreto.wire.log import Command, OldCommand, RequestKey
-from tests.core.chat.applying import Log, told
+from tests.core.chat.applying import Log, outcome_summary
 
 ONCE, AGAIN = ("ok", "", True), ("ok", "", False)
 
@@ -20,24 +20,24 @@ def log():
 
 
 def test_request_id_makes_a_retry_idempotent(log):
-    assert told(log.publish("oi", "mine")) == ONCE
-    assert told(log.publish("oi", "mine")) == AGAIN
+    assert outcome_summary(log.publish("oi", "mine")) == ONCE
+    assert outcome_summary(log.publish("oi", "mine")) == AGAIN
     assert len(log.rows("messages")) == 1
 
 
 def test_request_repeated_without_an_id_is_a_new_request(log):
-    assert told(log.publish("oi")) == ONCE
-    assert told(log.publish("oi")) == ONCE
+    assert outcome_summary(log.publish("oi")) == ONCE
+    assert outcome_summary(log.publish("oi")) == ONCE
 
 
 def test_two_users_can_use_the_same_request_id(log):
     log.publish("oi", "mine")
-    assert told(log.publish("oi", "mine", user="bia")) == ONCE
+    assert outcome_summary(log.publish("oi", "mine", user="bia")) == ONCE
 
 
 def test_request_id_reused_with_different_content_is_refused(log):
     log.publish("oi", "mine")
-    assert told(log.publish("other", "mine")) == ("refused", "id_reused", True)
+    assert outcome_summary(log.publish("other", "mine")) == ("refused", "id_reused", True)
 
 
 def test_digest_of_a_command_depends_only_on_its_content():
@@ -66,9 +66,9 @@ def later_log(ids, at):
 def test_request_id_is_remembered_for_a_fixed_number_of_log_entries():
     """A retry after exactly that many entries is a new request; one entry earlier it is not."""
     inside = later_log({"mine": 10}, at=10 + OLD_ID_WINDOW - 3)
-    assert told(inside.publish("oi", "mine")) == AGAIN
+    assert outcome_summary(inside.publish("oi", "mine")) == AGAIN
     beyond = later_log({"mine": 10}, at=10 + OLD_ID_WINDOW - 2)
-    assert told(beyond.publish("oi", "mine")) == ONCE
+    assert outcome_summary(beyond.publish("oi", "mine")) == ONCE
 
 
 def test_each_new_request_id_removes_a_few_expired_ones():
@@ -87,7 +87,7 @@ def test_request_id_that_has_not_expired_is_not_removed():
 
 def test_expired_request_id_is_remembered_again_if_it_is_reused():
     log = later_log({"mine": 10}, at=OLD_ID_WINDOW + 1000)
-    assert told(log.publish("oi", "mine")) == ONCE
-    assert told(log.publish("oi", "mine")) == AGAIN
+    assert outcome_summary(log.publish("oi", "mine")) == ONCE
+    assert outcome_summary(log.publish("oi", "mine")) == AGAIN
     log.publish("oi", "other")
-    assert told(log.publish("oi", "mine")) == AGAIN
+    assert outcome_summary(log.publish("oi", "mine")) == AGAIN

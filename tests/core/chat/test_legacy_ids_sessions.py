@@ -4,7 +4,7 @@ import pytest
 
 from coreto.core.chat.legacy_ids import OLD_SESSION_OUTCOMES_MAX, OLD_SESSIONS_MAX, OldId, split_old_id
 from coreto.wire.log import OldCommand
-from tests.core.chat.applying import Applied, Log, outcome, told
+from tests.core.chat.applying import Applied, Log, outcome, outcome_summary
 
 SESSION = "abcdefghijklmnopqrstuv"
 EXPIRED = ("expired_key", "expired_key", True)
@@ -44,19 +44,19 @@ def test_a_request_retried_with_its_id_is_executed_once(log):
     """Thesis §6.3: the state machine filters duplicates and returns the stored outcome."""
     first = log.publish("oi", session_id(0))
     again = log.publish("oi", session_id(0))
-    assert told(first) == ("ok", "", True)
+    assert outcome_summary(first) == ("ok", "", True)
     assert again == Applied(first.outcome, is_new=False)
     assert len(log.rows("messages")) == 1
 
 
 def test_same_id_with_different_content_is_refused(log):
     log.publish("oi", session_id(0))
-    assert told(log.publish("other", session_id(0))) == ("refused", "id_reused", True)
+    assert outcome_summary(log.publish("other", session_id(0))) == ("refused", "id_reused", True)
 
 
 def test_request_number_above_zero_does_not_open_a_session(log):
     """It may be a late copy from a session that was evicted."""
-    assert told(log.publish("oi", session_id(1))) == EXPIRED
+    assert outcome_summary(log.publish("oi", session_id(1))) == EXPIRED
     assert log.rows("sessions") == {}
     assert log.rows("messages") == {}
 
@@ -64,24 +64,26 @@ def test_request_number_above_zero_does_not_open_a_session(log):
 def test_second_copy_of_an_expired_request_gets_the_same_outcome_as_the_first(log):
     key = log.key()
     log.publish("oi", session_id(1), key=key)
-    assert told(log.publish("oi", session_id(1), key=key)) == (*EXPIRED[:2], False)
+    assert outcome_summary(log.publish("oi", session_id(1), key=key)) == (*EXPIRED[:2], False)
     assert len([row for row in log.rows("outcomes").values() if row[0] == "expired_key"]) == 1
 
 
 def test_request_numbers_of_an_open_session_may_arrive_in_any_order(log):
     log.publish("a", session_id(0))
-    assert told(log.publish("c", session_id(2))) == ("ok", "", True)
-    assert told(log.publish("b", session_id(1))) == ("ok", "", True)
-    assert told(log.publish("c", session_id(2))) == ("ok", "", False)
+    assert outcome_summary(log.publish("c", session_id(2))) == ("ok", "", True)
+    assert outcome_summary(log.publish("b", session_id(1))) == ("ok", "", True)
+    assert outcome_summary(log.publish("c", session_id(2))) == ("ok", "", False)
 
 
 def test_only_the_last_256_outcomes_of_a_session_are_kept(log):
     for n in range(OLD_SESSION_OUTCOMES_MAX):
         log.publish(str(n), session_id(n))
-    assert told(log.publish("0", session_id(0))) == ("ok", "", False), "256 outcomes: number 0 is still known"
+    assert outcome_summary(log.publish("0", session_id(0))) == ("ok", "", False), (
+        "256 outcomes: number 0 is still known"
+    )
     log.publish("256", session_id(OLD_SESSION_OUTCOMES_MAX))
-    assert told(log.publish("0", session_id(0))) == EXPIRED
-    assert told(log.publish("1", session_id(1))) == ("ok", "", False)
+    assert outcome_summary(log.publish("0", session_id(0))) == EXPIRED
+    assert outcome_summary(log.publish("1", session_id(1))) == ("ok", "", False)
     assert len(log.rows("session_outcomes")) == OLD_SESSION_OUTCOMES_MAX
 
 
@@ -89,8 +91,8 @@ def test_jump_in_the_request_numbers_of_a_session_drops_older_outcomes(log):
     log.publish("0", session_id(0))
     log.publish("400", session_id(400))
     assert list(log.rows("session_outcomes")) == [(SESSION, 400)]
-    assert told(log.publish("144", session_id(144))) == EXPIRED
-    assert told(log.publish("145", session_id(145))) == ("ok", "", True)
+    assert outcome_summary(log.publish("144", session_id(144))) == EXPIRED
+    assert outcome_summary(log.publish("145", session_id(145))) == ("ok", "", True)
 
 
 def test_expired_request_number_has_no_effect(log):
@@ -102,8 +104,8 @@ def test_expired_request_number_has_no_effect(log):
 
 
 def test_refused_request_also_opens_a_session(log):
-    assert told(log.publish("oi", session_id(0), user="nobody")) == ("refused", "sender_unknown", True)
-    assert told(log.publish("oi", session_id(1))) == ("ok", "", True)
+    assert outcome_summary(log.publish("oi", session_id(0), user="nobody")) == ("refused", "sender_unknown", True)
+    assert outcome_summary(log.publish("oi", session_id(1))) == ("ok", "", True)
 
 
 def session_name(number):
@@ -121,7 +123,7 @@ def test_least_recently_used_session_is_evicted(log):
     assert (session_name(0),) in sessions
     assert (session_name(1),) not in sessions
     assert all(session != session_name(1) for session, _ in log.rows("session_outcomes"))
-    assert told(log.login("ana", session_id(2, session_name(1)))) == EXPIRED
+    assert outcome_summary(log.login("ana", session_id(2, session_name(1)))) == EXPIRED
 
 
 def test_repeated_request_of_an_old_session_gets_the_log_index_of_the_original_request(log):

@@ -7,18 +7,18 @@ import pytest
 
 from coreto.core.chat import message_cache
 from coreto.core.chat.message_cache import MessageCache
-from tests.core.server.chatting import Town
+from tests.core.server.chat_server import ChatServer
 
 
 @pytest.mark.parametrize("bytes_max", [0, 20_000, message_cache.MESSAGE_BYTES_MAX])
 def test_random_pages_are_correct_in_any_cache_state(monkeypatch, bytes_max):
     monkeypatch.setattr(message_cache, "MESSAGE_BYTES_MAX", bytes_max)
-    town, chance = Town(), random.Random(bytes_max)
+    chat_server, chance = ChatServer(), random.Random(bytes_max)
     for last in range(1, 201):
-        town.publish(str(last))
+        chat_server.publish(str(last))
         before, limit = chance.randint(1, last + 5), chance.choice([1, 7, 150])
         after = chance.choice([None, chance.randint(0, last)])
-        page = town.tell("history", channel="geral", after=after, before=before, limit=limit)
+        page = chat_server.send("history", channel="geral", after=after, before=before, limit=limit)
         in_range = [str(seq) for seq in range((after or 0) + 1, min(before, last + 1))]
         expected = in_range[-limit:] if after is None else in_range[:limit]
         assert [message["message"] for message in page["messages"]] == expected
@@ -26,32 +26,32 @@ def test_random_pages_are_correct_in_any_cache_state(monkeypatch, bytes_max):
 
 
 def test_repeated_reads_skip_the_log_and_still_respect_hiding(monkeypatch):
-    town = Town()
-    town.tell("place", user="bia", place="geral", joined=True)
+    chat_server = ChatServer()
+    chat_server.send("place", user="bia", place="geral", joined=True)
     for _ in range(20):
-        town.publish("oi, bia")
+        chat_server.publish("oi, bia")
 
     def read():
-        (conversation,) = town.tell("places", user="bia")["places"]
-        return conversation["mentions"], len(town.tell("search", user="bia", text="oi")["messages"])
+        (conversation,) = chat_server.send("places", user="bia")["places"]
+        return conversation["mentions"], len(chat_server.send("search", user="bia", text="oi")["messages"])
 
     assert read() == (20, 20)
-    fetched, fetch = set(), town.node.log.entries_in_batch_of
-    monkeypatch.setattr(town.node.log, "entries_in_batch_of", lambda index: fetched.add(index) or fetch(index))
-    assert (read(), fetched) == ((20, 20), {town.node.chat.applied})
-    town.tell("moderate", action="hide", user="ana")
+    fetched, fetch = set(), chat_server.node.log.entries_in_batch_of
+    monkeypatch.setattr(chat_server.node.log, "entries_in_batch_of", lambda index: fetched.add(index) or fetch(index))
+    assert (read(), fetched) == ((20, 20), {chat_server.node.chat.applied})
+    chat_server.send("moderate", action="hide", user="ana")
     assert read() == (0, 0)
 
 
 @pytest.mark.parametrize("text", ["oi", "😀" + "a" * 2000])
 def test_real_memory_stays_near_the_limit(monkeypatch, text):
     monkeypatch.setattr(message_cache, "MESSAGE_BYTES_MAX", 60_000)
-    town = Town()
+    chat_server = ChatServer()
     for _ in range(300):
-        town.publish(text)
-    cache = MessageCache(town.node.chat.tables)
+        chat_server.publish(text)
+    cache = MessageCache(chat_server.node.chat.tables)
     tracemalloc.start()
-    count = sum(1 for _ in cache.in_topic("geral", range(1, 301), town.node.log))
+    count = sum(1 for _ in cache.in_topic("geral", range(1, 301), chat_server.node.log))
     with_cache = tracemalloc.get_traced_memory()[0]
     del cache
     size = with_cache - tracemalloc.get_traced_memory()[0]

@@ -6,15 +6,15 @@ from coreto.core.chat import protected_names
 from coreto.wire.name_codes import code_in, has_stray_code, hash_of, new_code
 from coreto.wire.publication import read_publication
 from coreto.wire.services import TEACHER
-from tests.core.chat.classes import ANAS, BIAS, MINE, OTHER, PRIVATE, Room
+from tests.core.chat.classes import ACCEPTED, ANAS_MACHINE, BIAS_MACHINE, OTHER_CODE, OWN_CODE, PRIVATE, ProtectedChat
 from tests.support.machines import request
 
 
 @pytest.fixture
-def room():
+def classroom():
     """ana has protected her name, and bia has not."""
-    made = Room()
-    assert not made.protect("ana")
+    made = ProtectedChat()
+    assert made.protect("ana") == ACCEPTED
     return made
 
 
@@ -34,115 +34,122 @@ def test_numbered_list_is_not_mistaken_for_a_code(text):
 
 def test_new_or_known_code_is_found_in_a_text():
     assert all(has_stray_code(f"é {new_code()}!") for _number in range(100))
-    assert has_stray_code(MINE.replace("-", " ").upper(), {MINE})
+    assert has_stray_code(OWN_CODE.replace("-", " ").upper(), {OWN_CODE})
 
 
 @pytest.mark.parametrize(
-    "typed", [MINE, MINE.upper(), f" {MINE}\n", *(MINE.replace("-", by) for by in ("", " ", "\u2013"))]
+    "typed", [OWN_CODE, OWN_CODE.upper(), f" {OWN_CODE}\n", *(OWN_CODE.replace("-", by) for by in ("", " ", "\u2013"))]
 )
-def test_code_is_accepted_as_people_type_it(room, typed):
-    assert not room.write("ana", BIAS, name_code=typed)
+def test_code_is_accepted_as_people_type_it(classroom, typed):
+    assert classroom.write("ana", BIAS_MACHINE, name_code=typed) == ACCEPTED
 
 
-@pytest.mark.parametrize("code", [None, "", OTHER, MINE[:-1], 7, hash_of(MINE)])
-@pytest.mark.parametrize("source", [ANAS, "", TEACHER])
-def test_wrong_code_is_refused_without_an_entry_and_the_owner_goes_on(room, code, source):
-    before = room.node.log.last.index
-    refusal = room.ask(request("publish", user="ana", channel="geral", message="oi", name_code=code), source=source)
+@pytest.mark.parametrize("code", [None, "", OTHER_CODE, OWN_CODE[:-1], 7, hash_of(OWN_CODE)])
+@pytest.mark.parametrize("source", [ANAS_MACHINE, "", TEACHER])
+def test_wrong_code_is_refused_without_an_entry_and_the_owner_goes_on(classroom, code, source):
+    before = classroom.node.log.last.index
+    refusal = classroom.ask(
+        request("publish", user="ana", channel="geral", message="oi", name_code=code), source=source
+    )
     assert (refusal["rule"], refusal["fields"]) == ("name_protected", {"user": "ana"})
-    assert room.node.log.last.index == before
-    assert not room.write("ana", source, name_code=MINE)
+    assert classroom.node.log.last.index == before
+    assert classroom.write("ana", source, name_code=OWN_CODE) == ACCEPTED
 
 
-def test_user_chosen_password_is_not_accepted_as_a_code(room):
-    assert room.protect("bia", "senha123") == room.decide("code", user="ana")["rule"] == "name_code_form"
+def test_user_chosen_password_is_not_accepted_as_a_code(classroom):
+    assert classroom.protect("bia", "senha123") == classroom.decide("code", user="ana")["rule"] == "name_code_form"
 
 
-def test_name_of_a_channel_cannot_be_protected(room):
-    assert room.protect("geral") == "name_is_channel"
-    assert room.tell("users")["protected"] == ["ana"]
+def test_name_of_a_channel_cannot_be_protected(classroom):
+    assert classroom.protect("geral") == "name_is_channel"
+    assert classroom.send("users")["protected"] == ["ana"]
 
 
-def test_code_does_not_affect_requests_without_a_user(room):
-    assert room.tell("history", channel="geral", name_code=MINE)["status"] == "OK"
+def test_code_does_not_affect_requests_without_a_user(classroom):
+    assert classroom.send("history", channel="geral", name_code=OWN_CODE)["status"] == "OK"
 
 
-def test_first_of_two_concurrent_protection_requests_wins(room):
-    room.slow_disk = True
-    room.protect("bia", MINE)
-    room.protect("bia", OTHER)
-    room.write("bia", TEACHER)
-    assert [answer.get("rule") for answer in room.late_answers()] == [None, "name_protected", "name_protected"]
+def test_first_of_two_concurrent_protection_requests_wins(classroom):
+    classroom.slow_disk = True
+    classroom.protect("bia", OWN_CODE)
+    classroom.protect("bia", OTHER_CODE)
+    classroom.write("bia", TEACHER)
+    assert [answer.get("rule") for answer in classroom.late_answers()] == [None, "name_protected", "name_protected"]
 
 
-def test_private_message_is_read_only_with_the_code(room):
-    assert room.tell("message", src="bia", dst="ana", message="nota 7", id="secret-id")["private"]
-    hint = room.published[-1]
+def test_private_message_is_read_only_with_the_code(classroom):
+    assert classroom.send("message", src="bia", dst="ana", message="nota 7", id="secret-id")["private"]
+    hint = classroom.published[-1]
     assert read_publication(hint.topic, hint.body).seq == 1
     assert not any(word in hint.body for word in (b"nota", b"bia", b"secret-id"))
-    assert not room.protect("ana"), "protecting it again changes nothing"
-    assert room.mail("ana", name_code=MINE) == room.found("ana", name_code=MINE) == ["nota 7"]
-    assert (room.mail("bia", peer="ana"), room.found("bia")) == ([PRIVATE], []), "anybody can read as bia"
-    assert "secret-id" not in str(room.tell("history", user="bia", peer="ana"))
+    assert classroom.protect("ana") == ACCEPTED, "protecting it again changes nothing"
+    assert classroom.mail("ana", name_code=OWN_CODE) == classroom.found("ana", name_code=OWN_CODE) == ["nota 7"]
+    assert (classroom.mail("bia", peer="ana"), classroom.found("bia")) == ([PRIVATE], []), "anybody can read as bia"
+    assert "secret-id" not in str(classroom.send("history", user="bia", peer="ana"))
 
 
-def test_protected_sender_can_read_messages_sent_since_protection(room):
-    room.message("bia", "ana", "antes")
-    room.protect("bia", OTHER)
-    room.tell("message", src="bia", dst="ana", message="depois", name_code=OTHER)
-    assert room.mail("bia", peer="ana", name_code=OTHER) == [PRIVATE, "depois"]
+def test_protected_sender_can_read_messages_sent_since_protection(classroom):
+    classroom.message("bia", "ana", "antes")
+    classroom.protect("bia", OTHER_CODE)
+    classroom.send("message", src="bia", dst="ana", message="depois", name_code=OTHER_CODE)
+    assert classroom.mail("bia", peer="ana", name_code=OTHER_CODE) == [PRIVATE, "depois"]
 
 
-def test_message_to_an_unprotected_name_is_open_even_if_it_is_retried_later(room):
-    message = {"src": "ana", "dst": "bia", "message": "aberta", "name_code": MINE, "id": "one"}
-    assert "private" not in room.tell("message", **message)
-    assert b"aberta" in room.published[-1].body
-    room.protect("bia", OTHER)
-    assert "private" not in room.tell("message", **message)
+def test_message_to_an_unprotected_name_is_open_even_if_it_is_retried_later(classroom):
+    message = {"src": "ana", "dst": "bia", "message": "aberta", "name_code": OWN_CODE, "id": "one"}
+    assert "private" not in classroom.send("message", **message)
+    assert b"aberta" in classroom.published[-1].body
+    classroom.protect("bia", OTHER_CODE)
+    assert "private" not in classroom.send("message", **message)
 
 
-@pytest.mark.parametrize(("code", "text", "unread"), [(MINE, "nota 7", 1), (OTHER, PRIVATE, 0)])
-def test_freed_name_gives_its_private_messages_only_to_the_former_code(room, code, text, unread):
-    room.message("bia", "ana", "nota 7")
-    room.decide("free", user="ana")
-    room.restart()
-    refusal = room.tell("login", user="ana", name_code=MINE)
+@pytest.mark.parametrize(("code", "text", "unread"), [(OWN_CODE, "nota 7", 1), (OTHER_CODE, PRIVATE, 0)])
+def test_freed_name_gives_its_private_messages_only_to_the_former_code(classroom, code, text, unread):
+    classroom.message("bia", "ana", "nota 7")
+    classroom.decide("free", user="ana")
+    classroom.restart()
+    refusal = classroom.send("login", user="ana", name_code=OWN_CODE)
     assert (refusal["rule"], refusal["fields"]) == ("name_freed", {"user": "ana"})
-    assert (room.mail("ana"), room.found("ana")) == ([PRIVATE], [])
-    assert not room.protect("ana", code)
-    assert room.mail("ana", name_code=code) == [text]
-    assert len(room.tell("places", user="ana", name_code=code)["places"]) == unread
+    assert (classroom.mail("ana"), classroom.found("ana")) == ([PRIVATE], [])
+    assert classroom.protect("ana", code) == ACCEPTED
+    assert classroom.mail("ana", name_code=code) == [text]
+    assert len(classroom.send("places", user="ana", name_code=code)["places"]) == unread
 
 
-def test_new_code_replaces_the_old_one_and_keeps_the_messages(room):
-    room.message("bia", "ana", "nota 7")
-    assert room.decide("code", BIAS, user="ana", name_code=OTHER)["rule"] == "teacher_only"
-    room.decide("code", user="ana", name_code=OTHER)
-    room.restart()
-    assert room.write("ana", ANAS, name_code=MINE) == "name_protected"
-    assert room.mail("ana", name_code=OTHER) == ["nota 7"]
+def test_new_code_replaces_the_old_one_and_keeps_the_messages(classroom):
+    classroom.message("bia", "ana", "nota 7")
+    assert classroom.decide("code", BIAS_MACHINE, user="ana", name_code=OTHER_CODE)["rule"] == "teacher_only"
+    classroom.decide("code", user="ana", name_code=OTHER_CODE)
+    classroom.restart()
+    assert classroom.write("ana", ANAS_MACHINE, name_code=OWN_CODE) == "name_protected"
+    assert classroom.mail("ana", name_code=OTHER_CODE) == ["nota 7"]
 
 
-def test_teacher_protects_a_name_for_a_student(room):
-    assert room.decide("free", user="bia")["status"] == "sucesso"
-    room.decide("code", user="bia", name_code=OTHER)
-    assert room.node.chat.tables.get("owners", ("bia",)) == (hash_of(OTHER), room.node.log.last.index, "", 0)
-    room.tell("message", src="ana", dst="bia", message="oi", name_code=MINE)
-    assert room.write("bia", TEACHER) == "name_protected"
-    assert room.mail("bia", name_code=OTHER) == ["oi"]
+def test_teacher_protects_a_name_for_a_student(classroom):
+    assert classroom.decide("free", user="bia")["status"] == "sucesso"
+    classroom.decide("code", user="bia", name_code=OTHER_CODE)
+    assert classroom.node.chat.tables.get("owners", ("bia",)) == (
+        hash_of(OTHER_CODE),
+        classroom.node.log.last.index,
+        "",
+        0,
+    )
+    classroom.send("message", src="ana", dst="bia", message="oi", name_code=OWN_CODE)
+    assert classroom.write("bia", TEACHER) == "name_protected"
+    assert classroom.mail("bia", name_code=OTHER_CODE) == ["oi"]
 
 
-def test_teachers_name_is_marked_needs_no_code_and_is_not_freed_in_bulk(room):
-    room.protect("prof", OTHER, TEACHER)
-    room.write("ana", TEACHER, name_code=MINE, by_teacher=True)
-    room.decide("free_all")
-    assert room.tell("users")["protected"] == room.tell("users")["teachers"] == ["prof"]
-    assert room.write("prof", BIAS) == room.protect("prof", MINE, TEACHER) == "name_protected"
-    assert not room.write("prof", TEACHER)
-    assert not room.write("prof", BIAS, name_code=OTHER)
-    room.decide("free", user="prof")
-    room.write("prof", BIAS)
-    rows = room.tell("history", channel="geral")["messages"]
+def test_teachers_name_is_marked_needs_no_code_and_is_not_freed_in_bulk(classroom):
+    classroom.protect("prof", OTHER_CODE, TEACHER)
+    classroom.write("ana", TEACHER, name_code=OWN_CODE, by_teacher=True)
+    classroom.decide("free_all")
+    assert classroom.send("users")["protected"] == classroom.send("users")["teachers"] == ["prof"]
+    assert classroom.write("prof", BIAS_MACHINE) == classroom.protect("prof", OWN_CODE, TEACHER) == "name_protected"
+    assert classroom.write("prof", TEACHER) == ACCEPTED
+    assert classroom.write("prof", BIAS_MACHINE, name_code=OTHER_CODE) == ACCEPTED
+    classroom.decide("free", user="prof")
+    classroom.write("prof", BIAS_MACHINE)
+    rows = classroom.send("history", channel="geral")["messages"]
     assert [row.get("by_teacher") for row in rows] == [None, True, True, None]
 
 
@@ -156,23 +163,23 @@ def test_teachers_name_is_marked_needs_no_code_and_is_not_freed_in_bulk(room):
         ("dog", "d\u25cbg"),
     ],
 )
-def test_new_lookalike_is_refused_while_the_name_is_protected(room, name, similar):
-    room.protect(name, OTHER)
-    assert room.write(similar, BIAS) == room.protect(similar) == "name_similar"
-    assert room.tell("login", user=similar)["fields"] == {"user": similar, "other": name}
-    room.decide("free", user=name)
-    assert "rule" not in room.tell("login", user=similar)
+def test_new_lookalike_is_refused_while_the_name_is_protected(classroom, name, similar):
+    classroom.protect(name, OTHER_CODE)
+    assert classroom.write(similar, BIAS_MACHINE) == classroom.protect(similar) == "name_similar"
+    assert classroom.send("login", user=similar)["fields"] == {"user": similar, "other": name}
+    classroom.decide("free", user=name)
+    assert "rule" not in classroom.send("login", user=similar)
 
 
-def test_name_in_use_is_not_locked_out_by_a_protection(room):
-    room.protect("Bia", OTHER)
-    assert not room.write("bia", BIAS)
-    assert room.protect("bia", source=BIAS) == ""
-    assert room.tell("login", user="BIA")["rule"] == "name_similar"
+def test_name_in_use_is_not_locked_out_by_a_protection(classroom):
+    classroom.protect("Bia", OTHER_CODE)
+    assert classroom.write("bia", BIAS_MACHINE) == ACCEPTED
+    assert classroom.protect("bia", source=BIAS_MACHINE) == ACCEPTED
+    assert classroom.send("login", user="BIA")["rule"] == "name_similar"
 
 
-def test_distinct_names_are_not_treated_as_lookalikes(room):
-    assert not any(map(room.protect, ("ana2", "ana souza", "anna", "王小明", "李小龙", "🙂", "🙃")))
+def test_distinct_names_are_not_treated_as_lookalikes(classroom):
+    assert set(map(classroom.protect, ("ana2", "ana souza", "anna", "王小明", "李小龙", "🙂", "🙃"))) == {ACCEPTED}
 
 
 @pytest.mark.parametrize(
@@ -185,75 +192,75 @@ def test_distinct_names_are_not_treated_as_lookalikes(room):
 )
 def test_two_real_names_can_both_be_protected(names):
     for order in (names, names[::-1]):
-        assert not any(map(Room().protect, order))
+        assert set(map(ProtectedChat().protect, order)) == {ACCEPTED}
 
 
-def test_user_can_take_the_name_of_a_deleted_channel_without_its_messages(room):
-    room.tell("channel", channel="joao", user="bia")
-    room.write("bia", channel="joao")
-    assert room.tell("login", user="joao")["rule"] == "name_is_channel"
-    room.tell("change_channel", user="bia", channel="joao", remove=True)
-    assert room.tell("login", user="joao")["seq"] == 0
-    room.message("bia", "joao", "bem-vindo")
-    room.restart()
-    assert room.mail("joao") == room.mail("joao", peer="bia") == ["bem-vindo"]
+def test_user_can_take_the_name_of_a_deleted_channel_without_its_messages(classroom):
+    classroom.send("channel", channel="joao", user="bia")
+    classroom.write("bia", channel="joao")
+    assert classroom.send("login", user="joao")["rule"] == "name_is_channel"
+    classroom.send("change_channel", user="bia", channel="joao", remove=True)
+    assert classroom.send("login", user="joao")["seq"] == 0
+    classroom.message("bia", "joao", "bem-vindo")
+    classroom.restart()
+    assert classroom.mail("joao") == classroom.mail("joao", peer="bia") == ["bem-vindo"]
 
 
-def test_user_with_the_former_name_of_a_channel_leaves_its_messages_alone(room):
-    room.tell("channel", channel="joao", user="bia")
-    room.write("bia", channel="joao", message="nota do canal")
-    room.tell("change_channel", user="bia", channel="joao", rename="redes")
-    room.protect("joao", OTHER)
-    room.message("bia", "joao", "nota direta")
-    assert [row["message"] for row in room.tell("history", channel="redes")["messages"]] == ["nota do canal"]
-    assert room.mail("joao", name_code=OTHER) == ["nota direta"]
-    assert room.found("joao", name_code=OTHER) == ["nota do canal", "nota direta"]
-    assert room.found("ana", name_code=MINE) == ["nota do canal"]
+def test_user_with_the_former_name_of_a_channel_leaves_its_messages_alone(classroom):
+    classroom.send("channel", channel="joao", user="bia")
+    classroom.write("bia", channel="joao", message="nota do canal")
+    classroom.send("change_channel", user="bia", channel="joao", rename="redes")
+    classroom.protect("joao", OTHER_CODE)
+    classroom.message("bia", "joao", "nota direta")
+    assert [row["message"] for row in classroom.send("history", channel="redes")["messages"]] == ["nota do canal"]
+    assert classroom.mail("joao", name_code=OTHER_CODE) == ["nota direta"]
+    assert classroom.found("joao", name_code=OTHER_CODE) == ["nota do canal", "nota direta"]
+    assert classroom.found("ana", name_code=OWN_CODE) == ["nota do canal"]
 
 
-def test_name_hoarding_limit_exempts_owners_and_the_teacher(room, monkeypatch):
+def test_name_hoarding_limit_exempts_owners_and_the_teacher(classroom, monkeypatch):
     monkeypatch.setattr(protected_names, "NAMES_PER_MACHINE", 2)
     monkeypatch.setattr(protected_names, "NAMES_MAX", 6)
-    assert not room.protect("caio")
-    refusal = room.ask(request("protect", user="duda", name_code=MINE), source=ANAS)
+    assert classroom.protect("caio") == ACCEPTED
+    refusal = classroom.ask(request("protect", user="duda", name_code=OWN_CODE), source=ANAS_MACHINE)
     assert (refusal["rule"], refusal["fields"]) == ("names_many", {"limit": "2"})
-    assert not room.protect("bia", source=BIAS)
-    assert not any(room.protect(name, source="") for name in ("duda", "eva", "gil"))
-    refusal = room.ask(request("protect", user="ivo", name_code=MINE), source=BIAS)
+    assert classroom.protect("bia", source=BIAS_MACHINE) == ACCEPTED
+    assert {classroom.protect(name, source="") for name in ("duda", "eva", "gil")} == {ACCEPTED}
+    refusal = classroom.ask(request("protect", user="ivo", name_code=OWN_CODE), source=BIAS_MACHINE)
     assert (refusal["rule"], refusal["fields"]) == ("names_full", {"limit": "6"})
-    assert not room.protect("ana")
-    assert not room.protect("prof", source=TEACHER)
+    assert classroom.protect("ana") == ACCEPTED
+    assert classroom.protect("prof", source=TEACHER) == ACCEPTED
 
 
-def test_muting_an_impersonator_does_not_mute_the_real_user(room):
-    room.write("ana", ANAS, name_code=MINE)
-    room.write("bia", ANAS, message="ofensa")
-    abuse = room.node.log.last.index
-    room.protect("bia", OTHER, BIAS)
-    told = room.decide("mute_author", number=abuse)
-    assert [told[key] for key in ("user", "machine", "name_muted", "affected")] == ["bia", ANAS, False, ["ana"]]
-    assert not room.write("bia", BIAS, name_code=OTHER)
-    assert room.protect("bia2") == room.write("ana", ANAS, name_code=MINE) == "muted"
-    assert not room.protect("ana"), "a muted owner can still log in and read"
-    assert room.tell("status")["moderation"]["muted_authors"] == {"bia": [ANAS]}
-    assert room.ask(request("status"), source=BIAS)["moderation"]["muted_authors"] == {"bia": []}
-    room.decide("unmute", user="bia")
-    assert not room.protect("bia2")
+def test_muting_an_impersonator_does_not_mute_the_real_user(classroom):
+    classroom.write("ana", ANAS_MACHINE, name_code=OWN_CODE)
+    classroom.write("bia", ANAS_MACHINE, message="ofensa")
+    abuse = classroom.node.log.last.index
+    classroom.protect("bia", OTHER_CODE, BIAS_MACHINE)
+    told = classroom.decide("mute_author", number=abuse)
+    assert [told[key] for key in ("user", "machine", "name_muted", "affected")] == ["bia", ANAS_MACHINE, False, ["ana"]]
+    assert classroom.write("bia", BIAS_MACHINE, name_code=OTHER_CODE) == ACCEPTED
+    assert classroom.protect("bia2") == classroom.write("ana", ANAS_MACHINE, name_code=OWN_CODE) == "muted"
+    assert classroom.protect("ana") == ACCEPTED, "a muted owner can still log in and read"
+    assert classroom.send("status")["moderation"]["muted_authors"] == {"bia": [ANAS_MACHINE]}
+    assert classroom.ask(request("status"), source=BIAS_MACHINE)["moderation"]["muted_authors"] == {"bia": []}
+    classroom.decide("unmute", user="bia")
+    assert classroom.protect("bia2") == ACCEPTED
 
 
-def test_muting_an_author_with_a_protected_name_holds_on_every_machine(room):
-    room.write("ana", ANAS, name_code=MINE)
-    assert room.decide("mute_author", number=room.node.log.last.index)["name_muted"]
-    assert room.write("ana", BIAS, name_code=MINE) == room.write("bia", ANAS) == "muted"
+def test_muting_an_author_with_a_protected_name_holds_on_every_machine(classroom):
+    classroom.write("ana", ANAS_MACHINE, name_code=OWN_CODE)
+    assert classroom.decide("mute_author", number=classroom.node.log.last.index)["name_muted"]
+    assert classroom.write("ana", BIAS_MACHINE, name_code=OWN_CODE) == classroom.write("bia", ANAS_MACHINE) == "muted"
 
 
-def test_muting_an_author_without_a_machine_mutes_the_name(room):
-    room.write("bia")
-    room.decide("mute_author", number=room.node.log.last.index)
-    assert room.write("bia", BIAS) == room.protect("bia", source=BIAS) == "muted"
-    assert not room.write("ana", name_code=MINE)
+def test_muting_an_author_without_a_machine_mutes_the_name(classroom):
+    classroom.write("bia")
+    classroom.decide("mute_author", number=classroom.node.log.last.index)
+    assert classroom.write("bia", BIAS_MACHINE) == classroom.protect("bia", source=BIAS_MACHINE) == "muted"
+    assert classroom.write("ana", name_code=OWN_CODE) == ACCEPTED
 
 
 @pytest.mark.parametrize("index", [1, 3, 10**9])
-def test_only_a_message_has_an_author(room, index):
-    assert room.decide("mute_author", number=index)["rule"] == "message_unknown"
+def test_only_a_message_has_an_author(classroom, index):
+    assert classroom.decide("mute_author", number=index)["rule"] == "message_unknown"

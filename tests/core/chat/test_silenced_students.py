@@ -10,12 +10,12 @@ from coreto.core.settings import DEFAULTS
 from coreto.journal.events import ClockSet
 from coreto.texts import Catalogue
 from coreto.wire.request_readers import READERS
-from tests.core.chat.classes import ANAS, BIAS, MINE, OTHER, Room
+from tests.core.chat.classes import ANAS_MACHINE, BIAS_MACHINE, OTHER_CODE, OWN_CODE, ProtectedChat
 from tests.support.machines import ROUTE, request
 
 VISIBLE = {
     "login": [{"user": "palavrão"}],
-    "protect": [{"user": "palavrão", "name_code": OTHER}],
+    "protect": [{"user": "palavrão", "name_code": OTHER_CODE}],
     "channel": [{"channel": "palavrão"}, {"channel": "palavrão", "user": "bia"}],
     "change_channel": [
         {"user": "bia", "channel": "grupo", **change} for change in ({"topic": "x"}, {"rename": "x"}, {"remove": True})
@@ -28,7 +28,7 @@ VISIBLE = {
 }
 """Requests that change something that the class sees, if the class is open."""
 INVISIBLE = {
-    "claim": [{"user": "ana", "name_code": OTHER}],
+    "claim": [{"user": "ana", "name_code": OTHER_CODE}],
     "moderate": [{"action": "open"}, {"action": "unmute", "user": "bia"}, {"action": "admit"}],
     "place": [{"user": "bia", "place": "geral", "joined": True}],
     "history": [{"channel": "geral"}],
@@ -39,9 +39,9 @@ INVISIBLE = {
     **{service: [{}] for service in ("users", "channels", "status", "election", "members", "list")},
 }
 DECISIONS = {
-    "closed": lambda room: room.decide("close"),
-    "muted": lambda room: room.decide("mute", user="bia"),
-    "muted as an author": lambda room: room.decide("mute_author", number=room.abuse),
+    "closed": lambda classroom: classroom.decide("close"),
+    "muted": lambda classroom: classroom.decide("mute", user="bia"),
+    "muted as an author": lambda classroom: classroom.decide("mute_author", number=classroom.abuse),
 }
 
 
@@ -51,16 +51,16 @@ def attempts(table):
     ]
 
 
-class Classroom(Room):
+class Classroom(ProtectedChat):
     """A server and its reference. bia has no cluster key."""
 
     def __init__(self):
         super().__init__()
         self.reference = Registry({}, {}, ApplicationClock(1000.0), DEFAULTS, Catalogue("en"))
-        self.protect("ana", MINE, ANAS)
-        self.tell("login", user="caio")
-        self.tell("channel", channel="grupo", user="bia")
-        self.write("bia", BIAS)
+        self.protect("ana", OWN_CODE, ANAS_MACHINE)
+        self.send("login", user="caio")
+        self.send("channel", channel="grupo", user="bia")
+        self.write("bia", BIAS_MACHINE)
         self.abuse = self.node.log.last.index
 
     def send_heartbeat(self):
@@ -71,14 +71,14 @@ class Classroom(Room):
 
     def attempt(self, service, data):
         raw, now = request(service, **data), self.time.now
-        self.node.on_request(ROUTE, raw, now, trusted=False, source=BIAS)
+        self.node.on_request(ROUTE, raw, now, trusted=False, source=BIAS_MACHINE)
         self.end_turn()
-        self.reference.on_request(ROUTE, raw, now, external=b"bia", machine=BIAS)
+        self.reference.on_request(ROUTE, raw, now, external=b"bia", machine=BIAS_MACHINE)
 
     def seen(self):
-        channels, status = self.tell("channels"), self.tell("status")
+        channels, status = self.send("channels"), self.send("status")
         return {
-            "users": self.tell("users")["users"],
+            "users": self.send("users")["users"],
             "channels": (channels["channels"], channels.get("topics")),
             "messages": len([item for item in self.published if item.topic != b"servers"]),
             "cluster": [status[key] for key in ("moderation", "voters", "epoch")],
@@ -105,32 +105,32 @@ def test_request_is_visible_in_an_open_class(service, data):
 @pytest.mark.parametrize("decision", DECISIONS)
 @pytest.mark.parametrize(("service", "data"), attempts(VISIBLE | INVISIBLE))
 def test_silenced_student_cannot_make_visible_changes(decision, service, data):
-    room = Classroom()
-    DECISIONS[decision](room)
-    assert room.changes(service, data) == []
+    classroom = Classroom()
+    DECISIONS[decision](classroom)
+    assert classroom.changes(service, data) == []
 
 
 def test_student_who_came_to_a_closed_class_is_listed_once_it_is_open():
-    room = Classroom()
-    room.decide("close")
-    room.attempt("login", {"user": "duda"})
-    room.decide("close")
-    assert room.tell("users", after="bia", limit=1).get("more") is None
-    room.decide("open")
-    assert room.seen()["users"] == ["ana", "bia", "caio", "duda"]
+    classroom = Classroom()
+    classroom.decide("close")
+    classroom.attempt("login", {"user": "duda"})
+    classroom.decide("close")
+    assert classroom.send("users", after="bia", limit=1).get("more") is None
+    classroom.decide("open")
+    assert classroom.seen()["users"] == ["ana", "bia", "caio", "duda"]
 
 
 def test_listed_server_of_a_student_stays_listed_in_a_closed_class():
-    room, heartbeat = Classroom(), {"user": "grupo-3", "address": "tcp://*:1"}
-    room.attempt("heartbeat", heartbeat)
-    room.decide("close")
+    classroom, heartbeat = Classroom(), {"user": "grupo-3", "address": "tcp://*:1"}
+    classroom.attempt("heartbeat", heartbeat)
+    classroom.decide("close")
     for _second in range(round(DEFAULTS.reference_expiry) + 1):
-        room.send_heartbeat()
-        room.attempt("heartbeat", heartbeat)
-    assert "grupo-3" in room.seen()["servers"]
+        classroom.send_heartbeat()
+        classroom.attempt("heartbeat", heartbeat)
+    assert "grupo-3" in classroom.seen()["servers"]
 
 
 def test_changed_clock_is_reported_with_the_address_of_its_author():
-    room = Classroom()
-    room.attempt("clock", {"adjust": 34})
-    assert [event.by for event in room.seen()["clocks"]] == [BIAS]
+    classroom = Classroom()
+    classroom.attempt("clock", {"adjust": 34})
+    assert [event.by for event in classroom.seen()["clocks"]] == [BIAS_MACHINE]

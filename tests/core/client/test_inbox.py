@@ -38,7 +38,7 @@ def inbox():
     return made
 
 
-def hear(inbox, *seqs, now=NOW):
+def receive_publications(inbox, *seqs, now=NOW):
     for seq in seqs:
         inbox.on_publication(item(seq), now)
 
@@ -55,7 +55,7 @@ def shown(inbox):
 
 
 def test_published_message_is_delivered_only_if_it_is_also_in_the_history(inbox):
-    hear(inbox, 1)
+    receive_publications(inbox, 1)
     assert shown(inbox) == []
     assert answer(inbox, 1) == 0
     assert shown(inbox) == [1]
@@ -70,22 +70,22 @@ def test_stored_message_is_delivered_instead_of_a_forged_publication_with_the_sa
         inbox.tick(NOW + moment + 1)
     assert inbox.fetches() == []
     later = NOW + CONFIRM_TRIES + 1
-    hear(inbox, 1, now=later)
+    receive_publications(inbox, 1, now=later)
     answer(inbox, 1, now=later)
     assert [publication.message for publication in inbox.take()] == ["1"]
 
 
 def test_no_messages_are_fetched_after_a_repeated_publication(inbox):
-    hear(inbox, 1)
+    receive_publications(inbox, 1)
     answer(inbox, 1)
-    hear(inbox, 1, 1, now=NOW + 1)
+    receive_publications(inbox, 1, 1, now=NOW + 1)
     assert inbox.fetches() == []
 
 
 def test_frequent_messages_are_fetched_together(inbox):
-    hear(inbox, 1)
+    receive_publications(inbox, 1)
     answer(inbox, 1)
-    hear(inbox, 2, 3, 4)
+    receive_publications(inbox, 2, 3, 4)
     assert inbox.fetches() == []
     assert inbox.deadline() == NOW + FETCH_PACE
     inbox.tick(NOW + FETCH_PACE)
@@ -96,14 +96,14 @@ def test_frequent_messages_are_fetched_together(inbox):
 def test_fetches_for_all_topics_share_one_limit(inbox):
     inbox.follow("redes", direct=False, now=NOW, after=0)
     inbox.fetches()
-    hear(inbox, 1)
+    receive_publications(inbox, 1)
     answer(inbox, 1)
-    hear(inbox, 2)
+    receive_publications(inbox, 2)
     assert inbox.deadline() == NOW + 2 * FETCH_PACE
 
 
 def test_unanswered_fetch_is_repeated(inbox):
-    hear(inbox, 3, 4, 5)
+    receive_publications(inbox, 3, 4, 5)
     assert len(inbox.fetches()) == 1
     inbox.tick(NOW + FETCH_TIMEOUT - 0.1)
     assert inbox.fetches() == []
@@ -112,7 +112,7 @@ def test_unanswered_fetch_is_repeated(inbox):
 
 
 def test_long_history_is_fetched_page_by_page(inbox):
-    hear(inbox, 5)
+    receive_publications(inbox, 5)
     assert answer(inbox, 1, 2, more=True) == 0
     assert answer(inbox, 3, 4, 5) == 2
     assert shown(inbox) == [1, 2, 3, 4, 5]
@@ -134,7 +134,7 @@ def test_topic_that_only_begins_with_a_subscribed_name_is_ignored(inbox):
 
 
 def test_publication_without_a_number_is_delivered_immediately(inbox):
-    hear(inbox, 0, 0)
+    receive_publications(inbox, 0, 0)
     assert shown(inbox) == [0, 0]
     assert inbox.fetches() == []
 
@@ -142,7 +142,7 @@ def test_publication_without_a_number_is_delivered_immediately(inbox):
 def test_newly_subscribed_topic_delivers_only_later_messages():
     inbox = Inbox(DEFAULTS)
     inbox.follow("geral", direct=False, now=NOW)
-    hear(inbox, 8)
+    receive_publications(inbox, 8)
     assert answer(inbox, 7) == LATEST
     assert inbox.take() == []
     inbox.tick(NOW + FETCH_PACE)
@@ -154,7 +154,7 @@ def test_newly_subscribed_empty_topic_delivers_its_first_message():
     inbox = Inbox(DEFAULTS)
     inbox.follow("geral", direct=False, now=NOW)
     answer(inbox)
-    hear(inbox, 1, now=NOW + 1)
+    receive_publications(inbox, 1, now=NOW + 1)
     answer(inbox, 1)
     assert shown(inbox) == [1]
 
@@ -162,7 +162,7 @@ def test_newly_subscribed_empty_topic_delivers_its_first_message():
 def test_messages_of_an_unsubscribed_topic_are_not_delivered(inbox):
     inbox.leave("geral")
     inbox.leave("geral")
-    hear(inbox, 1)
+    receive_publications(inbox, 1)
     inbox.on_history(Fetch("geral", False, 0), HistoryPage(tuple(items(1))), NOW)
     assert inbox.take() == []
     assert inbox.deadline() == float("inf")
@@ -273,9 +273,9 @@ def test_every_message_is_delivered_once_and_in_order_despite_loss_and_repetitio
             on_the_way += range(stored + 1, stored + int(value) + 1)
             stored += int(value)
         elif step == "deliver" and on_the_way:
-            hear(inbox, on_the_way.pop(int(value) % len(on_the_way)), now=now)
+            receive_publications(inbox, on_the_way.pop(int(value) % len(on_the_way)), now=now)
         elif step == "repeat" and on_the_way:
-            hear(inbox, on_the_way[int(value) % len(on_the_way)], now=now)
+            receive_publications(inbox, on_the_way[int(value) % len(on_the_way)], now=now)
         elif step == "lose" and on_the_way:
             on_the_way.pop(int(value) % len(on_the_way))
         elif step == "answer" and asked:
@@ -373,7 +373,7 @@ def test_first_connection_to_the_proxy_causes_no_extra_fetches(inbox):
 
 
 def test_unanswered_fetch_is_repeated_at_a_new_endpoint_at_once(inbox):
-    hear(inbox, 1)
+    receive_publications(inbox, 1)
     assert inbox.fetches()
     inbox.on_reconnected(NOW + 0.1)
     inbox.tick(NOW + 0.1)

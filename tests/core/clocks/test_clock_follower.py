@@ -18,21 +18,21 @@ def server():
     """A follower of `a` in its epoch 5."""
     made = Server("b", ("a", "b", "c"))
     append = Append(epoch=NEW, prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
-    made.hear(from_peer("a", append))
+    made.receive(from_peer("a", append))
     assert made.node.replica.epoch == NEW
     return made
 
 
 def ask(server, number, at=NEW, attempt=1):
     """Ask for the time, and return the reading if there is an answer."""
-    server.hear(from_peer("a", ClockRequest(epoch=at, round=number, attempt=attempt)))
-    told = server.said(ClockReply)
+    server.receive(from_peer("a", ClockRequest(epoch=at, round=number, attempt=attempt)))
+    told = server.take_sent(ClockReply)
     return told[0][1] if told else None
 
 
 def adjust(server, number, seconds, at=NEW):
     message = ClockAdjust(epoch=at, round=number, seconds=seconds, round_trip=0.004, error=0.003)
-    server.hear(from_peer("a", message))
+    server.receive(from_peer("a", message))
 
 
 def clock(server):
@@ -100,7 +100,7 @@ def test_clock_adjustment_from_a_lower_epoch_is_ignored():
     server = Server("b", ("a", "b", "c"))
     ask(server, 1, at=OLD)
     append = Append(epoch=NEW, prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
-    server.hear(from_peer("a", append))
+    server.receive(from_peer("a", append))
     adjust(server, 1, 2.0, at=OLD)
     assert clock(server) == 0.0
 

@@ -17,10 +17,10 @@ STRANGER = {"name": "node", "rank": 9, "address": PLACE, "coordinator": False}
 def keeper_with(*rows, others=("b",)):
     """A coordinator with these rows on the list, in a round in which our servers have answered."""
     keeper = Timekeeper(*others)
-    keeper.tell(*((name, 0.0) for name in others))
+    keeper.reply_with_offsets(*((name, 0.0) for name in others))
     keeper.node.on_list(list(rows), keeper.time.now)
     keeper.next_round()
-    keeper.tell(*((name, 0.0) for name in others))
+    keeper.reply_with_offsets(*((name, 0.0) for name in others))
     return keeper
 
 
@@ -95,7 +95,7 @@ def test_unresponsive_external_server_delays_clock_synchronization_only_briefly(
     keeper.turn(keeper.settings.sync_deadline)
     assert keeper.left_out() == {"node": "no_answer"}
     answer(keeper, question, time=5.0)
-    assert len(keeper.told(ClockRound)) == 2
+    assert len(keeper.events_of(ClockRound)) == 2
 
 
 def test_clock_of_an_external_server_does_not_count_towards_the_average():
@@ -111,12 +111,12 @@ def test_clock_of_an_external_server_does_not_count_towards_the_average():
 def test_external_clocks_are_not_set_while_our_own_clocks_disagree():
     keeper = Timekeeper("b")
     keeper.node.on_list([STRANGER], keeper.time.now)
-    keeper.tell(("b", 0.0))
+    keeper.reply_with_offsets(("b", 0.0))
     keeper.next_round()
     (question,) = keeper.external_requests()
-    keeper.tell(("b", HOUR))
+    keeper.reply_with_offsets(("b", HOUR))
     answer(keeper, question, time=now_of(keeper) + 90.0)
-    assert keeper.told(ClockRound)[-1].agreed is False
+    assert keeper.events_of(ClockRound)[-1].agreed is False
     assert keeper.external_requests() == []
 
 
@@ -142,7 +142,7 @@ def test_external_server_that_joins_is_treated_as_a_member():
     keeper = keeper_with(STRANGER)
     keeper.external_requests()
     keeper.turn(keeper.settings.sync_deadline)
-    keeper.hear(from_peer("node", Join(name="node", address=PLACE)))
+    keeper.receive(from_peer("node", Join(name="node", address=PLACE)))
     keeper.next_round()
     assert keeper.external_requests() == []
     assert {to for to, _question in keeper.asked} == {"b", "node"}

@@ -27,38 +27,38 @@ class Timekeeper(Server):
         super().__init__("a", ("a", *others), settings=msgspec.structs.replace(PATIENT, **settings))
         self.epoch = establish(self, *others)
         self.turn()
-        self.asked = self.said(ClockRequest)
+        self.asked = self.take_sent(ClockRequest)
 
-    def tell(
+    def reply_with_offsets(
         self, *heads: tuple[str, float], attempt: int = 1, number: int = 0, resolution: float | None = 0.0
     ) -> None:
         """Answer with clocks that are ahead of ours by these seconds; by default in the last round."""
         now = self.node.clock.read_corrected(self.time.now)
         number = number or self.asked[-1][1].round
         for name, ahead in heads:
-            tell = ClockReply(epoch=self.epoch, round=number, attempt=attempt, time=now + ahead, resolution=resolution)
-            self.hear(from_peer(name, tell))
+            reply = ClockReply(epoch=self.epoch, round=number, attempt=attempt, time=now + ahead, resolution=resolution)
+            self.receive(from_peer(name, reply))
 
     def next_round(self) -> None:
         """Wait for the next regular round."""
         self.turn(self.settings.sync_idle)
-        self.asked = self.said(ClockRequest)
+        self.asked = self.take_sent(ClockRequest)
 
     def adjusted(self) -> dict[str, float]:
         """Return the correction for each server."""
-        return {name: round(message.seconds, 6) for name, message in self.said(ClockAdjust)}
+        return {name: round(message.seconds, 6) for name, message in self.take_sent(ClockAdjust)}
 
     def offset(self) -> float:
         """Return how far our clock has moved since the start, including the current correction."""
         return round(self.node.clock.read_corrected(self.time.now) - self.time.now - UNIX, 6)
 
-    def told(self, kind: type[E]) -> list[E]:
+    def events_of(self, kind: type[E]) -> list[E]:
         """Return its events of this type."""
         return [event for event in self.events if isinstance(event, kind)]
 
     def report(self) -> dict[str, ClockReading]:
         """Return the readings of the last round, by name."""
-        return {row.name: row for row in self.told(ClockRound)[-1].clocks}
+        return {row.name: row for row in self.events_of(ClockRound)[-1].clocks}
 
     def left_out(self) -> dict[str, str]:
         """Return the ignored clocks of the last round, with the reasons."""

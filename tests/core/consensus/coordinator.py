@@ -26,10 +26,10 @@ class Coordinator(Server):
     def settle(self) -> None:
         """Let the live followers answer until they have the whole log."""
         for _ in range(ROUNDS_MAX):
-            acks = [self.ack(to, sent) for to, sent in self.said(Append) if to in self.alive]
+            acks = [self.ack(to, sent) for to, sent in self.take_sent(Append) if to in self.alive]
             if not acks:
                 return
-            self.hear(*acks)
+            self.receive(*acks)
 
     def ack(self, name: str, sent: Append) -> AppendAccepted:
         match = sent.batches[-1].last if sent.batches else sent.prev.index
@@ -38,20 +38,20 @@ class Coordinator(Server):
     def pass_time(self, seconds: float) -> None:
         for _ in range(round(seconds / STEP)):
             self.time.now += STEP
-            self.hear()
+            self.receive()
             self.settle()
 
     def sleep(self, seconds: float) -> None:
         """Skip this much time; then the live followers answer again."""
         self.time.now += seconds
-        self.hear()
+        self.receive()
         self.settle()
         self.pass_time(self.settings.quorum_timeout + STEP)
 
     def join(self, who: str, name: str = "", address: str = "") -> None:
         """Send the JOIN of a replica. By default, the replica id is also the name."""
         message = Join(name=name or who, address=address or f"at {who}")
-        self.hear(from_peer(who, message))
+        self.receive(from_peer(who, message))
 
     def learn(self, who: str, name: str = "", address: str = "") -> None:
         """Send a JOIN, and immediately acknowledge the whole log."""
@@ -64,9 +64,9 @@ class Coordinator(Server):
         """Send a JOIN, and acknowledge nothing yet."""
         self.join(who, name)
         self.turn()
-        sent = [message for to, message in self.said(Append) if to == who][-1]
-        self.hear(from_peer(who, AppendRejected(epoch=sent.epoch, hint=0, seq=sent.seq)))
-        self.said(Append)
+        sent = [message for to, message in self.take_sent(Append) if to == who][-1]
+        self.receive(from_peer(who, AppendRejected(epoch=sent.epoch, hint=0, seq=sent.seq)))
+        self.take_sent(Append)
 
     def write(self, count: int) -> None:
         """Commit this many more entries."""
@@ -96,4 +96,4 @@ class Coordinator(Server):
 
     def refused(self) -> list[tuple[str, str]]:
         """Return the refusals to learners, as pairs of server and rule."""
-        return [(to, message.rule) for to, message in self.said(JoinRefused)]
+        return [(to, message.rule) for to, message in self.take_sent(JoinRefused)]

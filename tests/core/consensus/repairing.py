@@ -75,9 +75,9 @@ class Patient:
 
     def turn(self, seconds: float = 0.0) -> None:
         self.now += seconds
-        self.hear()
+        self.receive()
 
-    def hear(self, *messages: PeerMessage) -> None:
+    def receive(self, *messages: PeerMessage) -> None:
         """Run an iteration with these messages."""
         for message in messages:
             self.repair.on_peer(message, self.now)

@@ -36,7 +36,7 @@ class ServerGroup:
             if not inbound:
                 return
             for to, messages in inbound.items():
-                self.servers[to].hear(*messages)
+                self.servers[to].receive(*messages)
         raise AssertionError("the letters never end")
 
     def pass_time(self, seconds: float, step: float = 0.05) -> None:

@@ -38,7 +38,7 @@ def heartbeat(name="c", counter=1):
 
 
 def calls(server):
-    return [to for to, _ in server.said(PreVote)]
+    return [to for to, _ in server.take_sent(PreVote)]
 
 
 def test_voter_sends_one_pre_vote_when_it_starts(b):
@@ -60,19 +60,19 @@ def test_server_without_a_rank_sends_no_pre_vote():
 def test_server_asked_in_an_election_round_changes_nothing_on_its_disk(b):
     """E1 and thesis §9.6: a pre-vote does not raise terms."""
     before = dict(b.disk.meta), b.node.replica.promised
-    b.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=77)))
+    b.receive(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=77)))
     assert (b.disk.meta, b.node.replica.promised) == before
-    assert len(b.said(PreVoteReply)) == 1
+    assert len(b.take_sent(PreVoteReply)) == 1
 
 
 def test_election_round_ends_after_the_last_answer(b):
     """E1: a fresh cluster is up in milliseconds."""
-    b.hear(answer("a"), answer("c", eligible=False))
+    b.receive(answer("a"), answer("c", eligible=False))
     assert b.plays(Role.CANDIDATE)
 
 
 def test_election_round_with_missing_answers_ends_at_its_time_limit(b):
-    b.hear(answer("a"))
+    b.receive(answer("a"))
     assert b.plays(Role.FOLLOWER)
     b.turn(DEFAULTS.call_round)
     assert b.plays(Role.CANDIDATE)
@@ -82,25 +82,25 @@ def test_election_round_with_missing_answers_ends_at_its_time_limit(b):
 def test_server_waits_a_limited_time_for_an_expected_higher_rank(b, from_c):
     """E8."""
     b.node.election.readiness.expect_higher_rank(b.time.now)
-    b.hear(answer("a"), *(answer("c", **fields) for fields in from_c))
+    b.receive(answer("a"), *(answer("c", **fields) for fields in from_c))
     b.wait(HIGHER_RANK_WAIT - 0.1)
-    assert b.said(Prepare) == []
+    assert b.take_sent(Prepare) == []
     b.wait(0.1 + 2 * DEFAULTS.call_round)
     assert b.plays(Role.CANDIDATE)
 
 
 def test_server_does_not_wait_for_an_expected_server_that_cannot_coordinate(b):
     b.node.election.readiness.expect_higher_rank(b.time.now)
-    b.hear(answer("a"), answer("c", rank=3, eligible=False))
+    b.receive(answer("a"), answer("c", rank=3, eligible=False))
     assert b.plays(Role.CANDIDATE)
 
 
 def test_second_election_does_not_wait_for_the_expected_server(b):
     b.node.election.readiness.expect_higher_rank(b.time.now)
-    b.hear(heartbeat())
+    b.receive(heartbeat())
     b.node.on_disconnected("r-c", b.time.now)
     b.turn()
-    b.hear(answer("a", round=2))
+    b.receive(answer("a", round=2))
     b.turn(DEFAULTS.call_round)
     assert b.plays(Role.CANDIDATE)
 
@@ -110,41 +110,41 @@ def test_server_without_answers_from_a_majority_does_not_become_a_candidate(b):
     b.wait(10.0)
     assert b.plays(Role.FOLLOWER)
     assert b.node.replica.promised.counter == 0
-    assert b.said(Prepare) == []
+    assert b.take_sent(Prepare) == []
 
 
 def test_server_does_not_become_a_candidate_if_a_majority_hears_from_a_coordinator(b):
     """E2 (a) and thesis §9.6: a server that lost its own links does not depose a healthy coordinator."""
-    b.hear(answer("a", coordinator_is_alive=True), answer("c", coordinator_is_alive=True))
+    b.receive(answer("a", coordinator_is_alive=True), answer("c", coordinator_is_alive=True))
     assert b.plays(Role.FOLLOWER)
-    assert b.said(Prepare) == []
+    assert b.take_sent(Prepare) == []
 
 
 def test_answers_from_an_earlier_election_round_are_ignored(b):
-    b.hear(answer("a", round=0), answer("c", round=0))
+    b.receive(answer("a", round=0), answer("c", round=0))
     b.turn(DEFAULTS.call_round)
     assert b.plays(Role.FOLLOWER)
 
 
 def test_server_that_sends_a_pre_vote_yields_to_a_server_of_higher_rank_that_answers(b):
     """E2 (b), the bully algorithm (Garcia-Molina 1982): the highest live rank wins."""
-    b.hear(answer("a"), answer("c", rank=3))
+    b.receive(answer("a"), answer("c", rank=3))
     assert b.plays(Role.FOLLOWER)
 
 
 @pytest.mark.parametrize("changes", [{"rank": 3, "eligible": False}, {"rank": 1}, {"rank": 0}])
 def test_server_does_not_yield_to_an_ineligible_server_or_one_of_lower_rank(b, changes):
-    b.hear(answer("a"), answer("c", **changes))
+    b.receive(answer("a"), answer("c", **changes))
     assert b.plays(Role.CANDIDATE)
 
 
 def test_server_yields_to_a_server_of_equal_rank_with_a_larger_replica_id(b):
     """§2: ties go to the larger replica id."""
-    b.hear(answer("a"), answer("c", rank=2))
+    b.receive(answer("a"), answer("c", rank=2))
     assert b.plays(Role.FOLLOWER)
     other = Server("b", VOTERS, rank=2)
     other.turn()
-    other.hear(answer("a", rank=2), answer("c"))
+    other.receive(answer("a", rank=2), answer("c"))
     assert other.plays(Role.CANDIDATE)
 
 
@@ -154,57 +154,57 @@ def test_server_starts_an_election_round_if_a_server_of_lower_rank_sends_a_pre_v
     server.turn()
     server.wait(DEFAULTS.call_round + 0.1)
     calls(server)
-    server.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
+    server.receive(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
     assert calls(server) == ["a", "b"]
 
 
 def test_server_only_answers_if_a_server_of_higher_rank_sends_a_pre_vote(b):
     b.wait(DEFAULTS.call_round + 0.1)
     calls(b)
-    b.hear(from_peer("c", PreVote(round=1, rank=3, max_epoch_counter=0)))
+    b.receive(from_peer("c", PreVote(round=1, rank=3, max_epoch_counter=0)))
     assert calls(b) == []
-    assert [to for to, _ in b.said(PreVoteReply)] == ["c"]
+    assert [to for to, _ in b.take_sent(PreVoteReply)] == ["c"]
 
 
 def test_server_starts_only_one_round_if_a_server_of_lower_rank_sends_many_pre_votes(b):
     """E1: at most once in each round."""
     calls(b)
     for _ in range(5):
-        b.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
+        b.receive(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
     assert calls(b) == []
 
 
 def test_server_yields_only_twice_to_a_server_that_never_becomes_coordinator(b):
     """E3 and Omni-Paxos §2 (partial connectivity): the caller yields twice, then becomes a candidate."""
     for number in (1, 2):
-        b.hear(answer("a", round=number), answer("c", round=number, rank=3))
+        b.receive(answer("a", round=number), answer("c", round=number, rank=3))
         assert b.plays(Role.FOLLOWER), f"round {number}"
         b.wait(DEFAULTS.yield_time + 0.1)
-    b.hear(answer("a", round=3), answer("c", round=3, rank=3))
+    b.receive(answer("a", round=3), answer("c", round=3, rank=3))
     assert b.plays(Role.CANDIDATE)
 
 
 def test_hearing_from_a_coordinator_resets_the_number_of_yields(b):
-    b.hear(answer("a"), answer("c", rank=3))
-    b.hear(heartbeat("c"))
+    b.receive(answer("a"), answer("c", rank=3))
+    b.receive(heartbeat("c"))
     b.wait(3.0)
-    number = b.said(PreVote)[-1][1].round
-    b.hear(answer("a", round=number), answer("c", round=number, rank=3))
+    number = b.take_sent(PreVote)[-1][1].round
+    b.receive(answer("a", round=number), answer("c", round=number, rank=3))
     assert b.plays(Role.FOLLOWER)
 
 
 def test_answer_in_an_election_round_says_whether_the_server_hears_from_a_coordinator(b):
     """E1: live means heard within suspect_min."""
-    b.hear(heartbeat("c"))
-    b.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
+    b.receive(heartbeat("c"))
+    b.receive(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
     b.wait(DEFAULTS.suspect_min)
-    b.hear(from_peer("a", PreVote(round=2, rank=1, max_epoch_counter=0)))
-    assert [message.coordinator_is_alive for _, message in b.said(PreVoteReply)] == [True, False]
+    b.receive(from_peer("a", PreVote(round=2, rank=1, max_epoch_counter=0)))
+    assert [message.coordinator_is_alive for _, message in b.take_sent(PreVoteReply)] == [True, False]
 
 
 def test_coordinator_that_sends_nothing_is_suspected_after_a_timeout(b):
     """E1: the timeout is random, and longer for lower ranks."""
-    b.hear(heartbeat("c"))
+    b.receive(heartbeat("c"))
     calls(b)
     b.wait(DEFAULTS.suspect_low - 0.1)
     assert calls(b) == []
@@ -214,7 +214,7 @@ def test_coordinator_that_sends_nothing_is_suspected_after_a_timeout(b):
 
 def test_broken_link_to_the_coordinator_immediately_triggers_an_election(b):
     """E5: the hint saves the wait for suspect_min."""
-    b.hear(heartbeat("c"))
+    b.receive(heartbeat("c"))
     calls(b)
     b.node.on_disconnected("r-c", b.time.now)
     b.turn()
@@ -222,7 +222,7 @@ def test_broken_link_to_the_coordinator_immediately_triggers_an_election(b):
 
 
 def test_broken_link_to_a_server_other_than_the_coordinator_does_not_trigger_an_election(b):
-    b.hear(heartbeat("c"))
+    b.receive(heartbeat("c"))
     calls(b)
     b.node.on_disconnected("r-a", b.time.now)
     b.turn()
@@ -246,10 +246,10 @@ def test_election_does_not_depend_on_who_notices_the_broken_link_first(size):
 
 
 def test_voter_sends_no_pre_vote_while_the_candidate_copies_its_log(b):
-    b.hear(from_peer("c", Prepare(epoch=epoch(1, "c"), commit=0)))
+    b.receive(from_peer("c", Prepare(epoch=epoch(1, "c"), commit=0)))
     calls(b)
     for _ in range(10):
-        b.hear(from_peer("c", Fetch(epoch=epoch(1, "c"), after=0, upto=1)))
+        b.receive(from_peer("c", Fetch(epoch=epoch(1, "c"), after=0, upto=1)))
         b.turn(DEFAULTS.yield_time / 2)
     assert calls(b) == []
     b.wait(DEFAULTS.yield_time + 0.1)
@@ -258,7 +258,7 @@ def test_voter_sends_no_pre_vote_while_the_candidate_copies_its_log(b):
 
 def test_suspended_server_sends_no_pre_vote_when_it_continues(b):
     """E6: the time between two iterations does not count, and messages are handled before timers."""
-    b.hear(heartbeat("c"))
+    b.receive(heartbeat("c"))
     calls(b)
     b.turn(60.0)
     assert calls(b) == []
@@ -269,13 +269,13 @@ def test_suspended_server_sends_no_pre_vote_when_it_continues(b):
 
 def test_next_epoch_has_a_greater_counter_than_any_answer_in_the_election_round(b):
     """P1: max(max_epoch_counter, promised.counter) + 1."""
-    b.hear(answer("a", max_epoch_counter=41), answer("c", max_epoch_counter=7))
+    b.receive(answer("a", max_epoch_counter=41), answer("c", max_epoch_counter=7))
     assert b.node.replica.promised == Epoch(42, "r-b")
 
 
 def test_forged_epoch_counter_is_ignored(b):
     """§4: counters are accepted up to 10^6 above ours."""
-    b.hear(answer("a", max_epoch_counter=COUNTER_AHEAD_MAX + 1), answer("c", max_epoch_counter=7))
+    b.receive(answer("a", max_epoch_counter=COUNTER_AHEAD_MAX + 1), answer("c", max_epoch_counter=7))
     assert b.node.replica.promised == Epoch(8, "r-b")
 
 

@@ -33,7 +33,7 @@ def b():
     return server
 
 
-def told(server, kind):
+def events_of(server, kind):
     return [event for event in server.events if isinstance(event, kind)]
 
 
@@ -68,20 +68,20 @@ def test_end_of_an_election_round_is_reported_with_outcome_and_voters(b, answers
     for name, changes in answers:
         b.node.on_peer(answer(name, **changes), b.time.now)
     b.turn()
-    (ended,) = told(b, PreVoteEnded)
+    (ended,) = events_of(b, PreVoteEnded)
     assert (ended.outcome, ended.denied, ended.higher) == (outcome, denied, higher)
     assert set(ended.answered) == {"a", "c"}
 
 
 def test_election_round_without_answers_is_reported_as_unanswered(b):
     b.wait(0.5)
-    assert told(b, PreVoteEnded)[0].outcome == "unreached"
+    assert events_of(b, PreVoteEnded)[0].outcome == "unreached"
 
 
 def test_suspected_coordinator_is_reported_with_the_time_since_its_last_message(b):
     b.node.on_peer(heartbeat(), b.time.now)
     b.wait(2.0)
-    (suspected,) = told(b, Suspected)
+    (suspected,) = events_of(b, Suspected)
     assert (suspected.suspect, suspected.reason) == ("c", "silence")
     assert 0.8 < suspected.seconds < 2.0
 
@@ -91,14 +91,14 @@ def test_event_for_a_suspected_coordinator_names_the_broken_link_as_the_reason(b
     b.turn()
     b.node.on_disconnected(b.node.replica.coordinator, b.time.now)
     b.turn()
-    assert [(event.suspect, event.reason) for event in told(b, Suspected)] == [("c", "link_broken")]
+    assert [(event.suspect, event.reason) for event in events_of(b, Suspected)] == [("c", "link_broken")]
 
 
 def test_promise_is_reported_with_candidate_and_cause(b):
     asked = prepare()
     b.node.on_peer(asked, b.time.now)
     b.turn()
-    (promised,) = told(b, Promised)
+    (promised,) = events_of(b, Promised)
     assert (promised.candidate, promised.epoch, promised.cause) == ("c", 1, peer_message_id(asked))
 
 
@@ -107,14 +107,14 @@ def test_refused_promise_is_reported_with_its_reason(b):
     b.node.on_peer(prepare("a", 1), b.time.now)
     b.node.on_peer(prepare("a", 3), b.time.now)
     b.turn()
-    assert [event.reason for event in told(b, PromiseRefused)] == ["older_epoch", "hears_coordinator"]
-    assert told(b, Promised) == []
+    assert [event.reason for event in events_of(b, PromiseRefused)] == ["older_epoch", "hears_coordinator"]
+    assert events_of(b, Promised) == []
 
 
 def test_new_follower_is_reported_with_its_coordinator(b):
     b.node.on_peer(heartbeat(), b.time.now)
     b.turn()
-    changed = told(b, RoleChanged)[-1]
+    changed = events_of(b, RoleChanged)[-1]
     assert (changed.state, changed.coordinator, changed.reason) == ("follower", "c", "heard_coordinator")
 
 
@@ -124,7 +124,7 @@ def test_elected_server_is_reported_with_its_voters_and_the_index_of_its_noop(b)
     promise = Promise(epoch=epoch(1, "b"), last=POSITION_ZERO, commit=0)
     b.node.on_peer(from_peer("a", promise), b.time.now)
     b.turn()
-    (establishing,) = [event for event in told(b, RoleChanged) if event.state == "establishing"]
+    (establishing,) = [event for event in events_of(b, RoleChanged) if event.state == "establishing"]
     assert (establishing.backers, establishing.index) == (("b", "a"), 1)
 
 
@@ -136,9 +136,9 @@ def test_request_for_a_handover_is_reported():
     for _ in range(400):
         server.node.on_peer(heartbeat("a"), server.time.now)
         server.turn(0.1)
-        if server.said(HandoverRequest):
+        if server.take_sent(HandoverRequest):
             break
-    assert ("c", "asked") in [(event.asker, event.step) for event in told(server, HandoverChanged)]
+    assert ("c", "asked") in [(event.asker, event.step) for event in events_of(server, HandoverChanged)]
 
 
 @pytest.mark.parametrize(("stable", "step"), [(0.0, "waits"), (20.0, "waits_longer")])
@@ -149,7 +149,7 @@ def test_wait_before_a_handover_to_a_server_of_higher_rank_is_reported_once(stab
     for _ in range(5):
         server.node.on_peer(heartbeat("a"), server.time.now)
         server.turn(0.1)
-    (waits,) = told(server, HandoverChanged)
+    (waits,) = events_of(server, HandoverChanged)
     assert (waits.asker, waits.step, waits.seconds) == ("c", step, stable or server.settings.stable)
 
 
@@ -160,7 +160,7 @@ def test_election_event_says_that_a_server_of_lower_rank_triggered_the_election(
     server.events.clear()
     server.node.on_peer(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)), server.time.now)
     server.turn()
-    assert [event.reason for event in told(server, PreVoteStarted)] == ["lower_rank"]
+    assert [event.reason for event in events_of(server, PreVoteStarted)] == ["lower_rank"]
 
 
 def test_every_documented_reason_for_an_election_event_is_used_in_the_code():

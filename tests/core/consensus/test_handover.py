@@ -16,7 +16,7 @@ from coreto.wire.log import POSITION_ZERO, RequestKey
 from coreto.wire.peer import Append, HandoverRequest, Prepare, StaleEpoch, TimeoutNow
 from tests.core.consensus.coordinator import Coordinator
 from tests.core.consensus.server_group import ServerGroup
-from tests.support.machines import Server, epoch, establish, from_peer, request, stand
+from tests.support.machines import Server, become_candidate, epoch, establish, from_peer, request
 
 VOTERS = ("a", "b", "c")
 STABLE = DEFAULTS.stable
@@ -154,11 +154,11 @@ def heartbeat(rank=1, *, commit=0, counter=1):
 def follow(server, seconds, step=0.1, **changes):
     for _ in range(round(seconds / step)):
         server.time.now += step
-        server.hear(heartbeat(**changes))
+        server.receive(heartbeat(**changes))
 
 
 def asks(server):
-    return [to for to, _ in server.said(HandoverRequest)]
+    return [to for to, _ in server.take_sent(HandoverRequest)]
 
 
 def test_follower_of_higher_rank_requests_a_handover():
@@ -215,13 +215,13 @@ def ask(lead, name="c", counter=1):
 
 
 def test_coordinator_hands_over_to_a_follower_with_the_whole_log(lead):
-    lead.hear(ask(lead))
-    assert [(to, message.epoch) for to, message in lead.said(TimeoutNow)] == [("c", epoch(1, "b"))]
+    lead.receive(ask(lead))
+    assert [(to, message.epoch) for to, message in lead.take_sent(TimeoutNow)] == [("c", epoch(1, "b"))]
 
 
 def test_coordinator_does_not_accept_commands_during_a_handover(lead):
     """Scenario S34."""
-    lead.hear(ask(lead))
+    lead.receive(ask(lead))
     before = lead.node.log.last.index
     lead.work(1, request("login", user="ana"), RequestKey(99, 1, 1))
     assert lead.node.log.last.index == before
@@ -233,35 +233,35 @@ def test_handover_waits_until_the_next_coordinator_has_the_whole_log(lead):
     lead.alive = {"a"}
     lead.work(1, request("login", user="ana"), RequestKey(99, 1, 1))
     lead.settle()
-    lead.hear(ask(lead))
-    assert lead.said(TimeoutNow) == []
+    lead.receive(ask(lead))
+    assert lead.take_sent(TimeoutNow) == []
     lead.alive = {"a", "c"}
     lead.turn(DEFAULTS.heartbeat)
     lead.settle()
-    assert [to for to, _ in lead.said(TimeoutNow)] == ["c"]
+    assert [to for to, _ in lead.take_sent(TimeoutNow)] == ["c"]
 
 
 @pytest.mark.parametrize(("name", "counter"), [("x", 1), ("c", 7)], ids=["no voter", "another epoch"])
 def test_handover_request_from_an_unknown_server_or_for_an_old_epoch_is_ignored(lead, name, counter):
-    lead.hear(ask(lead, name, counter))
-    assert lead.said(TimeoutNow) == []
+    lead.receive(ask(lead, name, counter))
+    assert lead.take_sent(TimeoutNow) == []
     assert lead.node.replica.accepts_commands
 
 
 def test_server_that_is_told_to_take_over_becomes_a_candidate():
     """H3: voters answer although their coordinator is alive."""
     server = Server("b", VOTERS, rank=2)
-    server.hear(heartbeat())
-    server.hear(from_peer("a", TimeoutNow(epoch=epoch(1, "a"))))
+    server.receive(heartbeat())
+    server.receive(from_peer("a", TimeoutNow(epoch=epoch(1, "a"))))
     assert server.plays(Role.CANDIDATE)
-    assert {message.handover for _, message in server.said(Prepare)} == {True}
+    assert {message.handover for _, message in server.take_sent(Prepare)} == {True}
 
 
 @pytest.mark.parametrize(("name", "counter"), [("c", 1), ("a", 2)], ids=["not the coordinator", "another epoch"])
 def test_order_to_take_over_from_the_wrong_server_or_epoch_is_ignored(name, counter):
     server = Server("b", VOTERS, rank=2)
-    server.hear(heartbeat())
-    server.hear(from_peer(name, TimeoutNow(epoch=epoch(counter, "a"))))
+    server.receive(heartbeat())
+    server.receive(from_peer(name, TimeoutNow(epoch=epoch(counter, "a"))))
     assert server.plays(Role.FOLLOWER)
 
 
@@ -293,8 +293,8 @@ def test_wait_before_a_handover_keeps_doubling_across_restarts():
 
 def test_doubled_wait_after_a_failed_handover_is_stored():
     server = Server("b", VOTERS, rank=2)
-    server.hear(heartbeat())
-    server.hear(from_peer("a", TimeoutNow(epoch=epoch(1, "a"))))
+    server.receive(heartbeat())
+    server.receive(from_peer("a", TimeoutNow(epoch=epoch(1, "a"))))
     server.wait(DEFAULTS.quorum_timeout + 0.2)
     assert server.plays(Role.FOLLOWER)
     assert server.disk.meta["stable"] == (2 * STABLE,)
@@ -302,8 +302,8 @@ def test_doubled_wait_after_a_failed_handover_is_stored():
 
 def test_wait_before_a_handover_stays_the_same_if_an_ordinary_candidacy_fails():
     server = Server("b", VOTERS)
-    stand(server, "a", "c")
-    server.hear(from_peer("a", StaleEpoch(promised=epoch(9))))
+    become_candidate(server, "a", "c")
+    server.receive(from_peer("a", StaleEpoch(promised=epoch(9))))
     server.turn()
     assert server.plays(Role.FOLLOWER)
     assert "stable" not in server.disk.meta

@@ -21,7 +21,18 @@ from coreto.wire.peer import (
     TimeoutNow,
 )
 from tests.core.consensus.server_group import ServerGroup
-from tests.support.machines import Server, config_of, entry, epoch, establish, from_peer, login, promise, request, stand
+from tests.support.machines import (
+    Server,
+    become_candidate,
+    config_of,
+    entry,
+    epoch,
+    establish,
+    from_peer,
+    login,
+    promise,
+    request,
+)
 
 VOTERS = ("a", "b", "c")
 
@@ -33,12 +44,12 @@ def b():
 
 
 def hellos(server):
-    return [to for to, _ in server.said(Hello)]
+    return [to for to, _ in server.take_sent(Hello)]
 
 
 def life_of(server):
     server.wait(DEFAULTS.prepare_again + 0.05)
-    return server.said(Hello)[-1][1].nonce
+    return server.take_sent(Hello)[-1][1].nonce
 
 
 def answer(name, life, *, known=True, promised=0, match=0):
@@ -59,17 +70,17 @@ def test_started_server_sends_hello_to_every_other_voter(b):
 
 
 def test_hello_contains_the_state_of_the_disk_at_startup(b):
-    b.hear(answer("c", life_of(b)))
-    b.hear(append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0), counter=4))
+    b.receive(answer("c", life_of(b)))
+    b.receive(append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0), counter=4))
     b.start()
     b.turn()
-    hello = b.said(Hello)[0][1]
+    hello = b.take_sent(Hello)[0][1]
     assert (hello.promised, hello.last, hello.incarnation) == (epoch(4, "c"), 1, 2)
 
 
 def test_hello_is_repeated_to_voters_that_do_not_answer(b):
     life = life_of(b)
-    b.hear(answer("a", life))
+    b.receive(answer("a", life))
     hellos(b)
     b.wait(HELLO_RETRY_INTERVAL + 0.1)
     assert set(hellos(b)) == {"c"}
@@ -82,10 +93,10 @@ def test_coordinator_sends_hello_to_a_voter_that_does_not_answer():
     hellos(b)
     for _ in range(round((DEFAULTS.quorum_timeout + HELLO_RETRY_INTERVAL) / DEFAULTS.heartbeat) + 2):
         b.turn(DEFAULTS.heartbeat)
-        b.hear(
+        b.receive(
             *(
                 from_peer("a", AppendAccepted(epoch=m.epoch, match=0, seq=m.seq))
-                for to, m in b.said(Append)
+                for to, m in b.take_sent(Append)
                 if to == "a"
             )
         )
@@ -95,9 +106,9 @@ def test_coordinator_sends_hello_to_a_voter_that_does_not_answer():
 def test_candidate_sends_hello_to_voters_that_have_not_sent_a_promise():
     patient = msgspec.structs.replace(DEFAULTS, quorum_timeout=2 * HELLO_RETRY_INTERVAL)
     b = Server("b", ("a", "b", "c", "d"), rank=2, settings=patient)
-    stand(b, "a", "c", rank=2)
+    become_candidate(b, "a", "c", rank=2)
     hellos(b)
-    b.hear(promise(b, "c"))
+    b.receive(promise(b, "c"))
     b.wait(HELLO_RETRY_INTERVAL)
     assert b.plays(Role.CANDIDATE)
     assert set(hellos(b)) == {"a", "d"}
@@ -105,63 +116,63 @@ def test_candidate_sends_hello_to_voters_that_have_not_sent_a_promise():
 
 def test_server_does_not_call_an_election_before_a_majority_accepts_its_hello(b):
     b.wait(3.0)
-    assert b.said(PreVote) == []
-    b.hear(answer("a", life_of(b)))
-    assert [to for to, _ in b.said(PreVote)] == ["a", "c"]
+    assert b.take_sent(PreVote) == []
+    b.receive(answer("a", life_of(b)))
+    assert [to for to, _ in b.take_sent(PreVote)] == ["a", "c"]
 
 
 def test_server_does_not_send_a_promise_before_a_majority_accepts_its_hello(b):
     prepare = from_peer("a", Prepare(epoch=epoch(3), commit=0))
-    b.hear(prepare)
-    assert (b.said(Promise), b.node.replica.promised.counter) == ([], 0)
-    b.hear(answer("a", life_of(b)), prepare)
-    assert len(b.said(Promise)) == 1
+    b.receive(prepare)
+    assert (b.take_sent(Promise), b.node.replica.promised.counter) == ([], 0)
+    b.receive(answer("a", life_of(b)), prepare)
+    assert len(b.take_sent(Promise)) == 1
 
 
 def test_server_answers_election_messages_even_before_its_hello_is_accepted(b):
     call = from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0))
-    b.hear(call)
+    b.receive(call)
     life = life_of(b)
-    b.hear(answer("a", life))
-    b.hear(call)
-    assert [(message.eligible, message.rank) for _, message in b.said(PreVoteReply)] == [(True, 2), (True, 2)]
+    b.receive(answer("a", life))
+    b.receive(call)
+    assert [(message.eligible, message.rank) for _, message in b.take_sent(PreVoteReply)] == [(True, 2), (True, 2)]
 
 
 @pytest.mark.parametrize("is_accepted", [True, False])
 def test_append_waits_until_the_coordinator_has_accepted_the_hello(is_accepted):
     server = Server("b", "abcde", rank=2, greeted=False)
     life = life_of(server)
-    server.hear(answer("a", life), append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0)))
-    assert (server.said(AppendAccepted), server.disk.batches, hellos(server)) == ([], [], ["c"])
-    server.hear(answer("c", life, known=is_accepted))
-    assert [message.match for _, message in server.said(AppendAccepted)] == ([1] if is_accepted else [])
+    server.receive(answer("a", life), append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0)))
+    assert (server.take_sent(AppendAccepted), server.disk.batches, hellos(server)) == ([], [], ["c"])
+    server.receive(answer("c", life, known=is_accepted))
+    assert [message.match for _, message in server.take_sent(AppendAccepted)] == ([1] if is_accepted else [])
 
 
 def test_server_accepted_only_by_the_coordinator_follows_but_does_not_take_over():
     server = Server("b", "abcde", rank=2, greeted=False)
-    server.hear(answer("c", life_of(server)))
+    server.receive(answer("c", life_of(server)))
     for _ in range(round(1.5 * DEFAULTS.stable / 0.1)):
-        server.hear(append())
+        server.receive(append())
         server.turn(0.1)
-    server.hear(from_peer("c", TimeoutNow(epoch=epoch(1, "c"))))
-    assert server.said(AppendAccepted)
-    assert (server.said(HandoverRequest), server.said(Prepare)) == ([], [])
+    server.receive(from_peer("c", TimeoutNow(epoch=epoch(1, "c"))))
+    assert server.take_sent(AppendAccepted)
+    assert (server.take_sent(HandoverRequest), server.take_sent(Prepare)) == ([], [])
 
 
 def test_server_does_not_call_an_election_if_only_one_of_four_peers_accepts_its_hello():
     server = Server("b", "abcde", rank=2, greeted=False)
     life = life_of(server)
-    server.hear(answer("a", life))
-    assert server.said(PreVote) == []
-    server.hear(answer("d", life))
-    assert server.said(PreVote) != []
+    server.receive(answer("a", life))
+    assert server.take_sent(PreVote) == []
+    server.receive(answer("d", life))
+    assert server.take_sent(PreVote) != []
 
 
 def test_more_voters_must_accept_the_hello_after_the_cluster_grows(b):
-    b.hear(answer("a", life_of(b)))
-    b.hear(append(make_batch(1, epoch(1, "c"), [entry(config_of("abcd"))], 0)))
-    b.hear(from_peer("a", Prepare(epoch=epoch(5), commit=0, handover=True)))
-    assert b.said(Promise) == []
+    b.receive(answer("a", life_of(b)))
+    b.receive(append(make_batch(1, epoch(1, "c"), [entry(config_of("abcd"))], 0)))
+    b.receive(from_peer("a", Prepare(epoch=epoch(5), commit=0, handover=True)))
+    assert b.take_sent(Promise) == []
 
 
 def test_single_voter_needs_no_answer_to_its_hello():
@@ -181,29 +192,29 @@ def test_learner_regularly_sends_hello_to_the_voters():
 def test_answer_to_the_hello_of_an_earlier_run_is_ignored(b):
     """The answer neither accepts nor contradicts the current run."""
     life = life_of(b)
-    b.hear(answer("a", life + 1), answer("c", life + 1, known=False, promised=9, match=9))
-    assert (b.said(PreVote), b.halted) == ([], "")
+    b.receive(answer("a", life + 1), answer("c", life + 1, known=False, promised=9, match=9))
+    assert (b.take_sent(PreVote), b.halted) == ([], "")
 
 
 # Refused servers.
 
 
 def test_server_with_an_outdated_copy_of_its_disk_halts_and_explains_what_to_do(b):
-    b.hear(answer("a", life_of(b), known=False, promised=7, match=12))
+    b.receive(answer("a", life_of(b), known=False, promised=7, match=12))
     assert "epoch 7 and stored 12 entries" in b.halted
     assert "coreto reset" in b.halted
 
 
 def test_server_halts_if_a_peer_remembers_newer_data_than_the_server_has_on_disk(b):
     life = life_of(b)
-    b.hear(answer("a", life), answer("c", life, known=False, promised=7, match=12))
+    b.receive(answer("a", life), answer("c", life, known=False, promised=7, match=12))
     assert b.halted
 
 
 def test_halted_server_sends_nothing(b):
-    b.hear(answer("a", life_of(b), known=False, promised=7, match=12))
+    b.receive(answer("a", life_of(b), known=False, promised=7, match=12))
     b.letters.clear()
-    b.hear(append())
+    b.receive(append())
     assert b.letters == []
 
 
@@ -244,14 +255,14 @@ def test_state_of_a_peer_is_remembered_without_an_extra_disk_write():
     b = Server("b", VOTERS)
     establish(b, "a")
     b.slow_disk = True
-    b.hear(from_peer("a", Hello(promised=epoch(0), last=0, nonce=5)))
+    b.receive(from_peer("a", Hello(promised=epoch(0), last=0, nonce=5)))
     assert b.unsynced == []
 
 
 def test_remembered_state_of_peers_is_stored_with_the_next_disk_write():
     b = Server("b", VOTERS)
     establish(b, "a")
-    b.hear(from_peer("a", Hello(promised=epoch(0), last=0, nonce=5)))
+    b.receive(from_peer("a", Hello(promised=epoch(0), last=0, nonce=5)))
     b.ask(request("login", user="ana"))
     assert b.disk.meta["peer r-a"][:2] == (1, 5)
 
@@ -259,8 +270,8 @@ def test_remembered_state_of_peers_is_stored_with_the_next_disk_write():
 def test_server_stores_the_promises_and_acknowledgements_of_its_peers():
     """The values that a later run is compared with."""
     b = Server("b", VOTERS)
-    b.hear(*(from_peer(name, Hello(promised=epoch(0), last=0, nonce=5)) for name in "ac"))
+    b.receive(*(from_peer(name, Hello(promised=epoch(0), last=0, nonce=5)) for name in "ac"))
     made = establish(b, "a", "c")
-    b.hear(from_peer("a", AppendAccepted(epoch=made, match=1, seq=10**6)))
+    b.receive(from_peer("a", AppendAccepted(epoch=made, match=1, seq=10**6)))
     b.ask(request("login", user="ana"))
     assert b.disk.meta["peer r-a"] == (1, 5, *made, 1)

@@ -59,14 +59,14 @@ def test_three_of_five_voters_elect_even_if_one_does_not_know_the_other_two():
 
 def accepted(server, name, **fields):
     server.wait(HELLO_RETRY_INTERVAL + 0.1)
-    life = server.said(Hello)[-1][1].nonce
-    server.hear(from_peer(name, HelloReply(nonce=life, accepted=True, promised=epoch(0), match=0, **fields)))
+    life = server.take_sent(Hello)[-1][1].nonce
+    server.receive(from_peer(name, HelloReply(nonce=life, accepted=True, promised=epoch(0), match=0, **fields)))
 
 
 def change_voters(server, names):
     batch = make_batch(1, epoch(1), [entry(config_of(names))], 0)
     append = Append(epoch=epoch(1), prev=POSITION_ZERO, batches=(batch,), commit=0, published=0, seq=1)
-    server.hear(from_peer("a", append))
+    server.receive(from_peer("a", append))
 
 
 def test_server_calls_an_election_if_a_change_of_the_voters_has_completed_its_majority():
@@ -74,7 +74,7 @@ def test_server_calls_an_election_if_a_change_of_the_voters_has_completed_its_ma
     accepted(c, "a")
     change_voters(c, "abc")
     c.wait(3.0)
-    assert {to for to, _ in c.said(PreVote)} == {"a", "b"}
+    assert {to for to, _ in c.take_sent(PreVote)} == {"a", "b"}
 
 
 @pytest.mark.parametrize(
@@ -89,12 +89,12 @@ def test_voters_of_another_server_count_only_if_its_log_is_better(last, voters, 
     b.start()
     accepted(b, "c", last=last, config=config_of(voters))
     b.wait(1.0)
-    b.hear(from_peer("c", Prepare(epoch=epoch(5, "c"), commit=0)))
-    assert len(b.said(Promise)) == promises
+    b.receive(from_peer("c", Prepare(epoch=epoch(5, "c"), commit=0)))
+    assert len(b.take_sent(Promise)) == promises
 
 
 def test_voters_from_a_better_log_get_a_hello_even_if_they_never_run_for_election():
     a = Server("a", "abc", rank=1, greeted=False)
     accepted(a, "d", last=position(1, 3), config=config_of("abcde"))
     a.wait(HELLO_RETRY_INTERVAL)
-    assert {to for to, _ in a.said(Hello)} == {"b", "c", "e"}
+    assert {to for to, _ in a.take_sent(Hello)} == {"b", "c", "e"}

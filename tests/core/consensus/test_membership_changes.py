@@ -11,8 +11,8 @@ from coreto.journal.events import MembersChanged, VoterMissing
 from coreto.wire.log import Config, Voter
 from coreto.wire.peer import Append, AppendAccepted, HandoverRequest, PreVote, PreVoteReply, TimeoutNow
 from tests.core.consensus.coordinator import Coordinator
-from tests.core.server.chatting import Town
-from tests.support.machines import Server, acknowledge, establish, from_peer, promise, request, stand
+from tests.core.server.chat_server import ChatServer
+from tests.support.machines import Server, acknowledge, become_candidate, establish, from_peer, promise, request
 
 VOTERS = ("a", "b", "c")
 
@@ -73,7 +73,7 @@ def test_removed_voter_gets_no_more_entries(lead):
     lead.change("remove", "a")
     lead.settle()
     lead.turn(DEFAULTS.heartbeat)
-    assert [to for to, _ in lead.said(Append)] == ["b"]
+    assert [to for to, _ in lead.take_sent(Append)] == ["b"]
 
 
 def test_repeated_promotion_or_removal_succeeds_immediately(lead):
@@ -172,7 +172,7 @@ def test_a_dead_voter_may_be_removed(lead):
 
 
 def test_the_last_voter_is_not_removed():
-    assert Town().tell("remove", name="a")["rule"] == "too_few_left"
+    assert ChatServer().send("remove", name="a")["rule"] == "too_few_left"
 
 
 def test_last_voter_can_be_removed_after_a_learner_is_promoted():
@@ -203,8 +203,8 @@ def test_no_membership_change_begins_while_another_is_uncommitted(lead, service,
 def test_new_coordinator_does_not_change_members_before_an_entry_of_its_epoch_is_committed():
     """M2, with the correction of 2015."""
     server = Server("c", VOTERS)
-    stand(server, "a")
-    server.hear(promise(server, "a"), promise(server, "b"))
+    become_candidate(server, "a")
+    server.receive(promise(server, "a"), promise(server, "b"))
     assert server.plays(Role.ESTABLISHING)
     assert ask(server, "remove", "a")["rule"] == "change_under_way"
     acknowledge(server, "a", "b")
@@ -224,7 +224,7 @@ def test_removed_coordinator_hands_over_after_its_removal_is_committed(lead):
     lead.turn(DEFAULTS.heartbeat)
     lead.settle()
     assert lead.plays(Role.FOLLOWER)
-    ((to, _),) = lead.said(TimeoutNow)
+    ((to, _),) = lead.take_sent(TimeoutNow)
     assert to in "ab"
 
 
@@ -234,7 +234,7 @@ def test_removed_coordinator_hands_over_to_the_voter_with_the_longest_log():
     lead.change("remove", "f")
     lead.turn(DEFAULTS.spare_delay)
     lead.settle()
-    ((to, _),) = lead.said(TimeoutNow)
+    ((to, _),) = lead.take_sent(TimeoutNow)
     assert to in "bcd"
 
 
@@ -264,8 +264,8 @@ def test_a_removed_coordinator_does_not_call_an_election(lead):
 def test_removed_coordinator_cannot_be_elected(lead):
     lead.change("remove", "c")
     lead.settle()
-    lead.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
-    assert [message.eligible for _, message in lead.said(PreVoteReply)] == [False]
+    lead.receive(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
+    assert [message.eligible for _, message in lead.take_sent(PreVoteReply)] == [False]
 
 
 # Automatic changes.
@@ -290,7 +290,9 @@ def test_new_replica_that_falls_silent_during_its_replacement_leaves_a_majority(
     lead.pass_time(DEFAULTS.quorum_timeout + 0.2)
     lead.lag("a2", name="a")
     lead.alive = set()
-    lead.hear(from_peer("a2", AppendAccepted(epoch=lead.node.replica.epoch, match=lead.node.log.last.index, seq=10**6)))
+    lead.receive(
+        from_peer("a2", AppendAccepted(epoch=lead.node.replica.epoch, match=lead.node.log.last.index, seq=10**6))
+    )
     lead.pass_time(0.1)
     assert lead.replicas == ["b", "c"]
     lead.alive = {"b"}
@@ -306,7 +308,7 @@ def test_coordinator_does_not_hand_over_in_the_middle_of_a_replacement(lead):
     lead.learn("a2", name="a")
     lead.pass_time(0.1)
     assert lead.replicas == ["b", "c"]
-    lead.hear(from_peer("b", HandoverRequest(epoch=lead.node.replica.epoch, last=lead.node.log.last)))
+    lead.receive(from_peer("b", HandoverRequest(epoch=lead.node.replica.epoch, last=lead.node.log.last)))
     assert lead.node.replica.accepts_commands
 
 

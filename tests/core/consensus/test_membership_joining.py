@@ -38,16 +38,16 @@ def test_coordinator_connects_to_a_newcomer_and_sends_it_the_whole_log(lead):
     lead.join("x")
     lead.turn()
     assert ("r-x", "x", "at x") in connected(lead)
-    sent = [message for to, message in lead.said(Append) if to == "x"][-1]
-    lead.hear(from_peer("x", AppendRejected(epoch=sent.epoch, hint=0, seq=sent.seq)))
+    sent = [message for to, message in lead.take_sent(Append) if to == "x"][-1]
+    lead.receive(from_peer("x", AppendRejected(epoch=sent.epoch, hint=0, seq=sent.seq)))
     lead.turn(DEFAULTS.spare_delay)
-    batches = [batch for to, message in lead.said(Append) if to == "x" for batch in message.batches]
+    batches = [batch for to, message in lead.take_sent(Append) if to == "x" for batch in message.batches]
     assert (batches[0].first, batches[-1].last) == (1, lead.node.log.last.index)
 
 
 def test_join_request_corrects_the_address_given_by_a_delayed_hello(lead):
     lead.join("x")
-    lead.hear(from_peer("x", Hello(promised=epoch(0), last=0, nonce=5, name="x", address="earlier")))
+    lead.receive(from_peer("x", Hello(promised=epoch(0), last=0, nonce=5, name="x", address="earlier")))
     assert connected(lead)[-1] == ("r-x", "x", "earlier")
     lead.join("x")
     assert connected(lead)[-1] == ("r-x", "x", "at x")
@@ -82,7 +82,7 @@ def test_ack_of_an_unknown_server_is_ignored(lead):
     before = lead.node.replica.commit_index
     lead.write(1)
     strangers = (AppendAccepted(epoch=lead.node.replica.epoch, match=10, seq=10**6) for _ in range(2))
-    lead.hear(*(from_peer(name, ack) for name, ack in zip("xy", strangers, strict=True)))
+    lead.receive(*(from_peer(name, ack) for name, ack in zip("xy", strangers, strict=True)))
     assert lead.node.replica.commit_index == before
 
 
@@ -105,9 +105,9 @@ def test_learner_that_stops_sending_is_removed(lead):
     assert lead.learners == {"x"}
     lead.pass_time(0.4)
     assert lead.learners == set()
-    lead.said(Append)
+    lead.take_sent(Append)
     lead.pass_time(DEFAULTS.heartbeat)
-    assert "x" not in [to for to, _ in lead.said(Append)]
+    assert "x" not in [to for to, _ in lead.take_sent(Append)]
 
 
 def test_learner_that_keeps_sending_is_not_removed(lead):
@@ -217,31 +217,31 @@ def test_refused_newcomers_do_not_use_up_learner_slots(lead):
 def test_follower_answers_a_join_request_with_the_address_of_the_coordinator():
     server = Server("b", VOTERS, look_up=True)
     server.node.on_list([{"name": "c", "address": "at c"}], server.time.now)
-    server.hear(append())
-    server.hear(from_peer("x", Join(name="x", address="at x")))
-    ((to, message),) = server.said(JoinRedirect)
+    server.receive(append())
+    server.receive(from_peer("x", Join(name="x", address="at x")))
+    ((to, message),) = server.take_sent(JoinRedirect)
     assert (to, message.replica, message.name, message.address) == ("x", "r-c", "c", "at c")
     assert ("r-x", "x", "at x") in connected(server)
 
 
 def test_follower_without_a_coordinator_does_not_answer_a_join_request():
     server = Server("b", VOTERS)
-    server.hear(append())
+    server.receive(append())
     server.wait(DEFAULTS.suspect_min)
-    server.hear(from_peer("x", Join(name="x", address="at x")))
-    assert (server.said(JoinRedirect), server.said(JoinRefused)) == ([], [])
+    server.receive(from_peer("x", Join(name="x", address="at x")))
+    assert (server.take_sent(JoinRedirect), server.take_sent(JoinRefused)) == ([], [])
 
 
 def test_server_whose_voters_are_all_gone_connects_to_a_listed_server_and_asks_to_join():
     server = Server("x", VOTERS, look_up=True)
     server.node.on_list([{"replica": "r-n", "name": "n", "address": "at n"}], server.time.now)
     server.turn(JOIN_RETRY_INTERVAL)
-    assert "n" in [to for to, _message in server.said(Join)]
+    assert "n" in [to for to, _message in server.take_sent(Join)]
     assert ("r-n", "n", "at n") in connected(server), "without a connection, the request never arrives"
 
 
 def test_newcomer_whose_log_is_in_a_stream_is_refused(lead):
-    lead.hear(from_peer("x", Join(name="x", address="at x", is_streamed=True)))
+    lead.receive(from_peer("x", Join(name="x", address="at x", is_streamed=True)))
     assert (lead.refused(), lead.learners) == ([("x", "log_on_disk")], set())
 
 
@@ -249,6 +249,6 @@ def test_late_rejection_of_a_forgotten_learner_is_ignored(lead):
     lead.learn("x")
     lead.alive.remove("x")
     lead.sleep(LEARNER_TIMEOUT)
-    lead.hear(from_peer("x", AppendRejected(epoch=lead.node.replica.epoch, hint=0, seq=1)))
+    lead.receive(from_peer("x", AppendRejected(epoch=lead.node.replica.epoch, hint=0, seq=1)))
     lead.turn(DEFAULTS.heartbeat)
-    assert ({to for to, _message in lead.said(Append)}, lead.learners) == ({"a", "b"}, set())
+    assert ({to for to, _message in lead.take_sent(Append)}, lead.learners) == ({"a", "b"}, set())

@@ -23,7 +23,7 @@ def x():
 
 
 def joins(server):
-    return [to for to, _ in server.said(Join)]
+    return [to for to, _ in server.take_sent(Join)]
 
 
 def append(*batches, name="c", counter=1, commit=0):
@@ -34,7 +34,7 @@ def append(*batches, name="c", counter=1, commit=0):
 def follow(server, seconds, step=0.1):
     for _ in range(round(seconds / step)):
         server.time.now += step
-        server.hear(append())
+        server.receive(append())
 
 
 # Joining.
@@ -47,17 +47,17 @@ def test_learner_without_a_coordinator_sends_a_join_request_to_every_known_voter
 
 
 def test_join_request_contains_the_name_and_address_of_the_learner(x):
-    message = x.said(Join)[0][1]
+    message = x.take_sent(Join)[0][1]
     assert (message.name, message.address) == ("x", "at x")
 
 
 def test_join_request_is_addressed_to_any_replica_at_the_address(x):
     """The address may belong to another replica now, so the message names none."""
-    assert {message.receiver for _, message in x.said(Join)} == {""}
+    assert {message.receiver for _, message in x.take_sent(Join)} == {""}
 
 
 def test_learner_repeats_its_join_request_only_to_the_coordinator(x):
-    x.hear(append())
+    x.receive(append())
     follow(x, JOIN_RETRY_INTERVAL + 0.1)
     joins(x)
     follow(x, 2 * JOIN_INTERVAL)
@@ -81,7 +81,7 @@ def test_learner_without_a_coordinator_also_sends_join_requests_to_servers_liste
     joins(x)
     x.wait(JOIN_RETRY_INTERVAL + 0.05)
     assert joins(x) == ["a", "b", "c", "n1"]
-    x.hear(append())
+    x.receive(append())
     joins(x)
     follow(x, 2 * JOIN_INTERVAL)
     assert set(joins(x)) == {"c"}
@@ -89,37 +89,37 @@ def test_learner_without_a_coordinator_also_sends_join_requests_to_servers_liste
 
 def test_voter_does_not_send_a_join_request():
     server = Server("b", VOTERS, rank=2)
-    server.hear(append())
+    server.receive(append())
     follow(server, 2.0)
     assert joins(server) == []
 
 
 def test_learner_sends_its_join_request_to_the_reported_coordinator(x):
     joins(x)
-    x.hear(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
+    x.receive(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
     assert joins(x) == ["n"]
     assert Connect("r-n", "n", "at n") in x.others
 
 
 def test_learner_that_hears_from_a_coordinator_ignores_addresses_of_other_coordinators(x):
-    x.hear(append())
+    x.receive(append())
     joins(x)
-    x.hear(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
+    x.receive(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
     assert joins(x) == []
 
 
 def test_newcomer_learns_the_address_of_the_server_that_sends_it_entries(x):
     """The replica at that address cannot answer without knowing the address of the newcomer."""
-    x.hear(append(name="n"))
+    x.receive(append(name="n"))
     joins(x)
-    x.hear(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
+    x.receive(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
     assert Connect("r-n", "n", "at n") in x.others
     assert joins(x) == ["n"]
 
 
 def test_voter_ignores_the_address_of_another_coordinator():
     server = Server("b", VOTERS, rank=2)
-    server.hear(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
+    server.receive(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
     assert joins(server) == []
 
 
@@ -127,14 +127,14 @@ def test_voter_ignores_the_address_of_another_coordinator():
 
 
 def test_refused_learner_halts_and_explains_what_to_do(x):
-    x.hear(from_peer("c", JoinRefused(rule="name_taken")))
+    x.receive(from_peer("c", JoinRefused(rule="name_taken")))
     assert "'x'" in x.halted
     assert "--name" in x.halted
 
 
 def test_refusal_from_a_server_other_than_the_coordinator_is_ignored(x):
-    x.hear(append(name="c"))
-    x.hear(from_peer("a", JoinRefused(rule="name_taken")))
+    x.receive(append(name="c"))
+    x.receive(from_peer("a", JoinRefused(rule="name_taken")))
     assert x.halted == ""
 
 
@@ -142,21 +142,21 @@ def test_refusal_from_a_server_other_than_the_coordinator_is_ignored(x):
 
 
 def test_learner_copies_and_applies_the_log(x):
-    x.hear(append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0), commit=1))
-    assert [message.match for _, message in x.said(AppendAccepted)] == [1]
+    x.receive(append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0), commit=1))
+    assert [message.match for _, message in x.take_sent(AppendAccepted)] == [1]
     assert x.node.chat.applied == 1
 
 
 def test_learner_never_calls_an_election(x):
-    x.hear(append())
-    x.said(PreVote)
+    x.receive(append())
+    x.take_sent(PreVote)
     x.wait(5.0)
-    assert (x.said(PreVote), x.plays(Role.FOLLOWER)) == ([], True)
+    assert (x.take_sent(PreVote), x.plays(Role.FOLLOWER)) == ([], True)
 
 
 def test_learner_asked_in_an_election_round_answers_that_it_is_not_eligible(x):
-    x.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
-    assert [message.eligible for _, message in x.said(PreVoteReply)] == [False]
+    x.receive(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
+    assert [message.eligible for _, message in x.take_sent(PreVoteReply)] == [False]
 
 
 def test_status_of_a_learner_gives_learner_as_its_role(x):
@@ -165,12 +165,12 @@ def test_status_of_a_learner_gives_learner_as_its_role(x):
 
 def test_learner_becomes_a_voter_as_soon_as_it_has_the_configuration_entry(x):
     voters = Config((*config_of(VOTERS).voters, *config_of("x").voters))
-    x.hear(append(make_batch(1, epoch(1, "c"), [entry(voters)], 0)))
+    x.receive(append(make_batch(1, epoch(1, "c"), [entry(voters)], 0)))
     joins(x)
     follow(x, 2 * JOIN_INTERVAL)
     assert joins(x) == []
     x.wait(DEFAULTS.suspect_high + 1.0)
-    assert {to for to, _ in x.said(PreVote)} == {"a", "b", "c"}
+    assert {to for to, _ in x.take_sent(PreVote)} == {"a", "b", "c"}
 
 
 # A voter that was removed while it was down.
@@ -179,10 +179,10 @@ def test_learner_becomes_a_voter_as_soon_as_it_has_the_configuration_entry(x):
 def denied(server, *, live):
     """All voters answer its call."""
     server.turn()
-    number = server.said(PreVote)[-1][1].round
+    number = server.take_sent(PreVote)[-1][1].round
     for name in "ac":
         answer = PreVoteReply(round=number, rank=1, eligible=True, coordinator_is_alive=live, max_epoch_counter=0)
-        server.hear(from_peer(name, answer))
+        server.receive(from_peer(name, answer))
 
 
 def test_voter_sends_a_join_request_if_the_coordinator_contacts_only_the_others():
@@ -203,7 +203,7 @@ def test_voter_does_not_send_a_join_request_if_no_server_hears_from_a_coordinato
 def test_voter_stops_sending_join_requests_when_it_hears_from_the_coordinator():
     server = Server("b", VOTERS, rank=2)
     denied(server, live=True)
-    server.hear(append())
+    server.receive(append())
     joins(server)
     follow(server, 2 * JOIN_INTERVAL)
     assert joins(server) == []
@@ -248,9 +248,9 @@ def test_removed_coordinator_is_replaced_immediately():
 
 def test_learner_forwards_nothing_to_a_coordinator_that_stopped_sending(x):
     """The outcome of a write that was forwarded there would be unknown."""
-    x.hear(append())
+    x.receive(append())
     x.work(1, request("login", user="ana"), RequestKey(2, 1, 1))
-    assert [to for to, _ in x.said(Forward)] == ["c"]
+    assert [to for to, _ in x.take_sent(Forward)] == ["c"]
     x.wait(4)
     x.work(2, request("login", user="bia"), RequestKey(2, 2, 1))
-    assert x.said(Forward) == []
+    assert x.take_sent(Forward) == []

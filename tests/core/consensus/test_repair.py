@@ -40,14 +40,14 @@ def test_request_for_damaged_entries_is_repeated_only_after_its_probe_is_answere
     assert patient.asked() == []
     patient.turn(RETRY_INTERVAL)
     assert patient.asked() == [("a", 5, 4), ("c", 5, 4)], "a probe asks for no entries"
-    patient.hear(give(name="c"))
+    patient.receive(give(name="c"))
     assert patient.ask_again() == [("a", 5, 4), ("c", 5, 8)]
 
 
 def test_repair_asks_only_the_peer_that_sends_entries_until_that_one_falls_silent(patient):
     patient.asked()
     first_part = divided(LOG, 4, 2, 2, 4)[1]
-    patient.hear(give(first_part), give(first_part, name="c"))
+    patient.receive(give(first_part), give(first_part, name="c"))
     assert patient.asked() == [("a", 7, 8)]
     patient.turn(SOURCE_TIMEOUT)
     assert patient.asked() == [("a", 7, 6), ("c", 7, 8)]
@@ -81,10 +81,10 @@ def test_damaged_entries_are_reported(patient):
 def test_damaged_ranges_are_repaired_in_order():
     patient = Patient(damaged(LOG, 5, 9))
     assert patient.asked()[0] == ("a", 5, 8)
-    patient.hear(give(MIDDLE))
+    patient.receive(give(MIDDLE))
     patient.sync()
     assert patient.asked()[0] == ("a", 9, 12)
-    patient.hear(give(END))
+    patient.receive(give(END))
     patient.sync()
     assert patient.repair.done
     assert patient.disk.batches == LOG
@@ -95,14 +95,14 @@ def test_damaged_ranges_are_repaired_in_order():
 
 def test_entries_with_the_expected_chain_hash_are_accepted(patient):
     """The chain hash proves them, whether they are committed or not."""
-    patient.hear(give(MIDDLE, commit=0))
+    patient.receive(give(MIDDLE, commit=0))
     patient.sync()
     assert patient.repair.done
     assert (patient.disk.batches, patient.disk.damaged) == (LOG, {})
 
 
 def test_entries_that_arrive_in_different_batches_are_accepted(patient):
-    patient.hear(give(*divided(LOG, 4, 1, 2, 1, 4)[1:4]))
+    patient.receive(give(*divided(LOG, 4, 1, 2, 1, 4)[1:4]))
     patient.sync()
     assert patient.repair.done
     assert patient.disk.batches == [FIRST, *divided(LOG, 4, 1, 2, 1, 4)[1:4], END]
@@ -110,7 +110,7 @@ def test_entries_that_arrive_in_different_batches_are_accepted(patient):
 
 def test_committed_entries_are_accepted_without_a_known_chain_hash():
     patient = middle(header=False)
-    patient.hear(give(MIDDLE, commit=8))
+    patient.receive(give(MIDDLE, commit=8))
     patient.sync()
     assert patient.repair.done
     assert patient.disk.batches == LOG
@@ -118,25 +118,25 @@ def test_committed_entries_are_accepted_without_a_known_chain_hash():
 
 def test_entries_without_a_known_chain_hash_wait_until_they_are_committed():
     patient = Patient(damaged(LOG, 9, header=False))
-    patient.hear(give(END, commit=11))
+    patient.receive(give(END, commit=11))
     assert (patient.unsynced, patient.repair.done) == ([], False)
     assert patient.ask_again()[0] == ("a", 9, 12)
-    patient.hear(give(END, commit=12))
+    patient.receive(give(END, commit=12))
     patient.sync()
     assert patient.repair.done
 
 
 def test_uncommitted_entries_with_a_different_chain_hash_are_not_accepted(patient):
-    patient.hear(give(OTHER, commit=4))
+    patient.receive(give(OTHER, commit=4))
     assert (patient.unsynced, patient.repair.done) == ([], False)
-    patient.hear(give(MIDDLE))
+    patient.receive(give(MIDDLE))
     patient.sync()
     assert patient.disk.batches == LOG
 
 
 def test_committed_entries_of_a_peer_replace_ours_and_all_later_ones(patient):
     """Entries that followed uncommitted ones were not committed either."""
-    patient.hear(give(OTHER, commit=8))
+    patient.receive(give(OTHER, commit=8))
     patient.sync()
     assert patient.repair.done
     assert patient.disk.batches == [FIRST, OTHER]
@@ -148,7 +148,7 @@ def test_replaced_log_does_not_look_like_an_older_copy(given, is_newer):
     disk, promised = damaged(LOG, 5), epoch(1)
     disk.meta["promised"] = tuple(promised)
     patient = Patient(disk)
-    patient.hear(give(given, commit=8))
+    patient.receive(give(given, commit=8))
     patient.sync()
     after = disk.meta["promised"]
     assert (after > tuple(promised)) is is_newer
@@ -159,7 +159,7 @@ def test_shortened_log_gets_a_newer_promise_even_if_its_epoch_was_promised_alrea
     disk = damaged(LOG, 5)
     disk.meta["promised"] = tuple(OTHER.epoch)
     patient = Patient(disk)
-    patient.hear(give(OTHER, commit=8))
+    patient.receive(give(OTHER, commit=8))
     patient.sync()
     assert OTHER.epoch < disk.meta["promised"] < epoch(2, "ca")
 
@@ -171,9 +171,9 @@ THEIRS = rows(epoch(2, "c"), 4, 2, first=5, chain=FIRST.chain, text="w")
 @pytest.mark.parametrize("header", [True, False], ids=["h is known", "h is lost"])
 def test_repair_requests_earlier_entries_until_the_received_entries_connect_to_the_log(header):
     patient = Patient(damaged(LOG, 9, header=header))
-    patient.hear(give(THEIRS[1], commit=10))
+    patient.receive(give(THEIRS[1], commit=10))
     assert (patient.unsynced, patient.asked()[-1]) == ([], ("a", 5, 12))
-    patient.hear(give(*THEIRS, commit=10))
+    patient.receive(give(*THEIRS, commit=10))
     patient.sync()
     assert patient.repair.done
     assert (patient.disk.batches, patient.disk.damaged) == ([FIRST, *THEIRS], {})
@@ -183,24 +183,24 @@ def test_repair_replaces_our_entries_only_when_all_new_entries_have_arrived():
     """Committed entries that we also store may be part of a majority, so they are never removed."""
     own = rows(epoch(1), 4, 4, 4)
     patient = Patient(damaged(own, 9))
-    patient.hear(give(THEIRS[1], commit=10))
-    patient.hear(give(*divided([FIRST, *THEIRS], 4, 2)[1:2], commit=10))
+    patient.receive(give(THEIRS[1], commit=10))
+    patient.receive(give(*divided([FIRST, *THEIRS], 4, 2)[1:2], commit=10))
     assert (patient.unsynced, patient.repair.done) == ([], False)
-    patient.hear(give(*divided([FIRST, *THEIRS], 4, 2)[2:3], commit=10))
+    patient.receive(give(*divided([FIRST, *THEIRS], 4, 2)[2:3], commit=10))
     patient.sync()
     assert [(batch.first, batch.last) for batch in patient.disk.batches] == [(1, 4), (5, 6), (7, 8)]
 
 
 def test_repair_takes_only_entries_that_the_peer_has_committed():
     patient = Patient(damaged(LOG, 9))
-    patient.hear(give(THEIRS[1], commit=10))
-    patient.hear(give(*THEIRS, commit=9))
+    patient.receive(give(THEIRS[1], commit=10))
+    patient.receive(give(*THEIRS, commit=9))
     assert (patient.unsynced, patient.ask_again()[0]) == ([], ("a", 5, 12))
 
 
 def test_different_uncommitted_entries_of_a_peer_do_not_replace_ours():
     patient = Patient(damaged(LOG, 9))
-    patient.hear(give(THEIRS[1], commit=9))
+    patient.receive(give(THEIRS[1], commit=9))
     assert (patient.unsynced, patient.ask_again()[0]) == ([], ("a", 9, 12))
 
 
@@ -211,14 +211,14 @@ def test_repair_never_replaces_committed_entries(commit):
     patient = Patient(disk)
     theirs = divided([FIRST, *THEIRS], 1)
     for first in (9, 6, 5):
-        patient.hear(give(*theirs[first - 1 : 10], commit=10))
+        patient.receive(give(*theirs[first - 1 : 10], commit=10))
     assert patient.unsynced == []
     assert min(first for _peer, first, _last in patient.asked()) == commit + 1
 
 
 def test_repair_is_done_when_entries_of_a_peer_have_replaced_all_damaged_entries():
     patient = Patient(damaged(LOG, 5, 9))
-    patient.hear(give(OTHER, commit=8))
+    patient.receive(give(OTHER, commit=8))
     patient.sync()
     assert patient.repair.done
     assert (patient.disk.batches, patient.disk.damaged) == ([FIRST, OTHER], {})
@@ -230,11 +230,11 @@ def test_repair_is_done_when_entries_of_a_peer_have_replaced_all_damaged_entries
 def test_committed_part_of_a_repair_is_stored_as_soon_as_it_arrives():
     one, two = divided(LOG, 4, 2, 2, 4)[1:3]
     patient = middle(header=False)
-    patient.hear(give(one, commit=6))
+    patient.receive(give(one, commit=6))
     patient.sync()
     assert not patient.repair.done
     assert patient.asked()[-1] == ("a", 7, 8)
-    patient.hear(give(two, commit=8))
+    patient.receive(give(two, commit=8))
     patient.sync()
     assert patient.repair.done
     assert patient.disk.batches == [FIRST, one, two, END]
@@ -242,17 +242,17 @@ def test_committed_part_of_a_repair_is_stored_as_soon_as_it_arrives():
 
 def test_repair_writes_its_parts_together_if_only_the_last_chain_hash_is_known(patient):
     one, two = divided(LOG, 4, 2, 2, 4)[1:3]
-    patient.hear(give(one))
+    patient.receive(give(one))
     assert patient.unsynced == []
     assert patient.asked()[-1] == ("a", 7, 8)
-    patient.hear(give(two))
+    patient.receive(give(two))
     patient.sync()
     assert patient.disk.batches == [FIRST, one, two, END]
 
 
 def test_repair_requests_all_parts_again_if_the_last_chain_hash_is_wrong(patient):
     one, two = divided([FIRST, OTHER], 4, 2, 2)[1:]
-    patient.hear(give(one), give(two))
+    patient.receive(give(one), give(two))
     assert patient.unsynced == []
     assert patient.asked()[-1] == ("a", 5, 8)
 
@@ -261,11 +261,11 @@ def test_wrong_part_of_a_repair_does_not_block_the_correct_part(patient):
     """The wrong part came from an uncommitted suffix."""
     wrong = divided([FIRST, OTHER], 4, 2, 2)[1]
     one, two = divided(LOG, 4, 2, 2, 4)[1:3]
-    patient.hear(give(wrong))
-    patient.hear(give(two))
+    patient.receive(give(wrong))
+    patient.receive(give(two))
     assert patient.ask_again()[0] == ("a", 5, 8)
-    patient.hear(give(one))
-    patient.hear(give(two))
+    patient.receive(give(one))
+    patient.receive(give(two))
     patient.sync()
     assert patient.disk.batches == [FIRST, one, two, END]
 
@@ -293,31 +293,31 @@ def rotten(batch):
 )
 def test_unrequested_entries_are_ignored(patient, batches):
     """The commit index of that server does not count either."""
-    patient.hear(give(*batches, commit=12))
+    patient.receive(give(*batches, commit=12))
     assert (patient.unsynced, patient.repair.done) == ([], False)
-    patient.hear(give(MIDDLE))
+    patient.receive(give(MIDDLE))
     patient.sync()
     assert patient.disk.batches == LOG
 
 
 def test_repair_answer_from_a_different_cluster_is_ignored(patient):
-    patient.hear(msgspec.structs.replace(give(MIDDLE), cluster="other"))
+    patient.receive(msgspec.structs.replace(give(MIDDLE), cluster="other"))
     assert patient.unsynced == []
 
 
 def test_second_answer_to_a_repair_request_is_ignored(patient):
-    patient.hear(give(MIDDLE), give(MIDDLE, name="c"))
+    patient.receive(give(MIDDLE), give(MIDDLE, name="c"))
     assert len(patient.unsynced) == 1
     patient.sync()
-    patient.hear(give(MIDDLE, name="c"))
+    patient.receive(give(MIDDLE, name="c"))
     assert patient.unsynced == []
     assert patient.disk.batches == LOG
 
 
 def test_entries_that_arrive_during_a_write_are_requested_again():
     patient = Patient(damaged(LOG, 5, 9))
-    patient.hear(give(MIDDLE))
-    patient.hear(give(END))
+    patient.receive(give(MIDDLE))
+    patient.receive(give(END))
     assert len(patient.unsynced) == 1
     patient.sync()
     assert patient.asked()[-1] == ("a", 9, 12)
@@ -337,7 +337,7 @@ def test_entries_that_arrive_during_a_write_are_requested_again():
 def test_damaged_server_neither_votes_nor_copies_nor_sends_entries(patient, message):
     """D5: a damaged server answers nothing and writes nothing."""
     patient.letters.clear()
-    patient.hear(from_peer("a", message))
+    patient.receive(from_peer("a", message))
     assert (patient.letters, patient.unsynced) == ([], [])
 
 
@@ -346,7 +346,7 @@ def test_damaged_server_neither_votes_nor_copies_nor_sends_entries(patient, mess
 
 def test_repair_that_truncates_the_log_is_a_single_disk_write(patient):
     """A crash between two writes would leave a contradictory log."""
-    patient.hear(give(OTHER, commit=8))
+    patient.receive(give(OTHER, commit=8))
     (persist,) = patient.unsynced
     assert (persist.log, [(mend.first, mend.last) for mend in persist.repairs]) == ((9,), [(5, 8)])
 
@@ -355,7 +355,7 @@ def test_disk_writes_of_a_repair_are_numbered_consecutively():
     patient = Patient(damaged(LOG, 1, 5, 9))
     numbers = []
     for batch in LOG:
-        patient.hear(give(batch))
+        patient.receive(give(batch))
         numbers += [persist.number for persist in patient.unsynced]
         patient.sync()
     assert numbers == [1, 2, 3]
@@ -363,9 +363,9 @@ def test_disk_writes_of_a_repair_are_numbered_consecutively():
 
 def test_only_the_remaining_entries_are_requested_after_a_crash():
     patient = Patient(damaged(LOG, 5, 9))
-    patient.hear(give(MIDDLE))
+    patient.receive(give(MIDDLE))
     patient.sync()
-    patient.hear(give(END))
+    patient.receive(give(END))
     again = Patient(patient.disk)
     assert again.asked() == [("a", 9, 12), ("c", 9, 12)]
 
@@ -378,8 +378,8 @@ def test_server_sends_requested_entries_with_its_commit_index():
     server.disk.batches = list(LOG)
     server.disk.meta["commit"] = (9,)
     server.start()
-    server.hear(from_peer("b", RepairRequest(after=4, upto=8)))
-    ((to, message),) = server.said(RepairReply)
+    server.receive(from_peer("b", RepairRequest(after=4, upto=8)))
+    ((to, message),) = server.take_sent(RepairReply)
     assert (to, message.batches, message.commit) == ("b", (MIDDLE,), 9)
 
 
@@ -387,8 +387,8 @@ def test_server_sends_only_entries_that_it_has():
     server = Server("a", ("a", "b", "c"))
     server.disk.batches = LOG[:2]
     server.start()
-    server.hear(from_peer("b", RepairRequest(after=4, upto=12)), from_peer("b", RepairRequest(after=8, upto=12)))
-    assert [message.batches for _, message in server.said(RepairReply)] == [(MIDDLE,), ()]
+    server.receive(from_peer("b", RepairRequest(after=4, upto=12)), from_peer("b", RepairRequest(after=8, upto=12)))
+    assert [message.batches for _, message in server.take_sent(RepairReply)] == [(MIDDLE,), ()]
 
 
 def test_repairing_server_sends_its_new_address_to_peers():

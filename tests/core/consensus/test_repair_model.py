@@ -57,7 +57,7 @@ def mend(patient: Patient, peers: list[Peer], lost: set[int]) -> None:
             number += 1
             for peer in peers:
                 if peer.name == to and number not in lost:
-                    patient.hear(peer.answer(first, upto))
+                    patient.receive(peer.answer(first, upto))
         patient.sync()
         if not questions:
             patient.turn(1.0)

@@ -17,11 +17,11 @@ REPLACED = Config(ADDED.voters[1:])
 def copy_log(server, *configs, commit):
     batch = make_batch(1, epoch(1, "c"), [entry(config) for config in configs], 0)
     append = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(batch,), commit=commit, published=0, seq=1)
-    server.hear(from_peer("c", append))
+    server.receive(from_peer("c", append))
 
 
 def join(server, replica, name):
-    server.hear(from_peer(replica, Join(name=name, address=f"at {replica}")))
+    server.receive(from_peer(replica, Join(name=name, address=f"at {replica}")))
 
 
 def status(server):

@@ -105,7 +105,7 @@ def append(*batches, prev=POSITION_ZERO, commit=0, mark=NO_STATE_HASH):
 def follower():
     """A server that has applied enough entries for one mark."""
     server = Server("b", VOTERS)
-    server.hear(append(log_to(AT), commit=AT))
+    server.receive(append(log_to(AT), commit=AT))
     assert server.node.chat.applied == AT
     return server
 
@@ -126,65 +126,65 @@ def ack(server, name, mark):
 
 
 def test_follower_sends_its_state_hash_with_every_ack(follower):
-    follower.said(AppendAccepted)
-    follower.hear(append(prev=log_to(AT).position))
-    assert [message.state_hash for _, message in follower.said(AppendAccepted)] == [own_mark(follower)]
+    follower.take_sent(AppendAccepted)
+    follower.receive(append(prev=log_to(AT).position))
+    assert [message.state_hash for _, message in follower.take_sent(AppendAccepted)] == [own_mark(follower)]
 
 
 def test_follower_with_a_different_state_halts_and_explains_what_to_do(follower):
     before = list(follower.disk.batches)
     index, digest = own_mark(follower)
-    follower.said(AppendAccepted)
-    follower.hear(append(prev=log_to(AT).position, mark=(index, digest + 1)))
+    follower.take_sent(AppendAccepted)
+    follower.receive(append(prev=log_to(AT).position, mark=(index, digest + 1)))
     assert f"entry {AT} differs" in follower.halted
     assert "coreto reset" in follower.halted
-    assert (follower.said(AppendAccepted), follower.disk.batches) == ([], before), (
+    assert (follower.take_sent(AppendAccepted), follower.disk.batches) == ([], before), (
         "it confirms nothing, and its files stay"
     )
 
 
 def test_follower_with_the_same_state_continues(follower):
-    follower.hear(append(prev=log_to(AT).position, mark=own_mark(follower)))
+    follower.receive(append(prev=log_to(AT).position, mark=own_mark(follower)))
     assert follower.halted == ""
 
 
 def test_follower_compares_state_hashes_only_for_applied_entries():
     server = Server("b", VOTERS)
-    server.hear(append(log_to(10), commit=10, mark=(AT, BAD)))
+    server.receive(append(log_to(10), commit=10, mark=(AT, BAD)))
     assert server.halted == ""
 
 
 def test_lagging_follower_compares_the_state_hash_when_it_has_caught_up():
     server = Server("b", VOTERS)
-    server.hear(append(log_to(10), commit=10, mark=(AT, BAD)))
-    server.hear(append(log_to(AT), commit=AT, mark=(AT, BAD)))
+    server.receive(append(log_to(10), commit=10, mark=(AT, BAD)))
+    server.receive(append(log_to(AT), commit=AT, mark=(AT, BAD)))
     assert server.halted == "", "it applies first"
-    server.hear(append(prev=log_to(AT).position, commit=AT, mark=(AT, BAD)))
+    server.receive(append(prev=log_to(AT).position, commit=AT, mark=(AT, BAD)))
     assert server.halted
 
 
 def test_coordinator_sends_the_agreed_state_hash(coordinator):
-    coordinator.hear(ack(coordinator, "a", own_mark(coordinator)))
-    coordinator.said(Append)
+    coordinator.receive(ack(coordinator, "a", own_mark(coordinator)))
+    coordinator.take_sent(Append)
     coordinator.turn(DEFAULTS.heartbeat)
-    assert {message.state_hash for _, message in coordinator.said(Append)} == {own_mark(coordinator)}
+    assert {message.state_hash for _, message in coordinator.take_sent(Append)} == {own_mark(coordinator)}
 
 
 def test_coordinator_does_not_send_a_state_hash_before_a_majority_reports_it(coordinator):
     coordinator.turn(DEFAULTS.heartbeat)
-    assert {message.state_hash for _, message in coordinator.said(Append)} == {NO_STATE_HASH}
+    assert {message.state_hash for _, message in coordinator.take_sent(Append)} == {NO_STATE_HASH}
 
 
 def test_coordinator_with_a_different_state_halts(coordinator):
     wrong = (AT, coordinator.node.chat.digest + 1)
-    coordinator.hear(ack(coordinator, "a", wrong))
+    coordinator.receive(ack(coordinator, "a", wrong))
     assert coordinator.halted == ""
-    coordinator.hear(ack(coordinator, "c", wrong))
+    coordinator.receive(ack(coordinator, "c", wrong))
     assert f"entry {AT} differs" in coordinator.halted
 
 
 def test_one_follower_with_a_different_state_does_not_stop_the_coordinator(coordinator):
-    coordinator.hear(ack(coordinator, "a", own_mark(coordinator)), ack(coordinator, "c", (AT, BAD)))
+    coordinator.receive(ack(coordinator, "a", own_mark(coordinator)), ack(coordinator, "c", (AT, BAD)))
     assert coordinator.halted == ""
 
 
@@ -197,20 +197,20 @@ def unverified():
     server = Server("b", VOTERS)
     server.disk.meta["is_copy"] = (1,)
     server.start()
-    server.hear(append(log_to(AT), commit=AT))
+    server.receive(append(log_to(AT), commit=AT))
     return server
 
 
 def test_agreed_state_hash_permanently_verifies_a_snapshot(unverified):
-    unverified.hear(append(prev=log_to(AT).position, mark=own_mark(unverified)))
+    unverified.receive(append(prev=log_to(AT).position, mark=own_mark(unverified)))
     unverified.wait(DEFAULTS.flush_after)
     assert unverified.disk.meta["is_copy"] == (0,)
-    unverified.hear(append(prev=log_to(AT).position))
-    reports = [message.is_unverified for _, message in unverified.said(AppendAccepted)]
+    unverified.receive(append(prev=log_to(AT).position))
+    reports = [message.is_unverified for _, message in unverified.take_sent(AppendAccepted)]
     assert (reports[0], reports[-1]) == (True, False)
 
 
 def test_mismatched_snapshot_is_discarded_without_halting_any_server(unverified):
     with pytest.raises(WrongTablesError, match="disputed"):
-        unverified.hear(append(prev=log_to(AT).position, mark=(AT, BAD)))
+        unverified.receive(append(prev=log_to(AT).position, mark=(AT, BAD)))
     assert unverified.halted == ""

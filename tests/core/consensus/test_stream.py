@@ -13,7 +13,7 @@ from coreto.texts import Sentence
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Noop, make_batch
 from coreto.wire.peer import PreVote, PreVoteReply
-from tests.support.machines import Server, entry, epoch, from_peer, login, promise, request, stand
+from tests.support.machines import Server, become_candidate, entry, epoch, from_peer, login, promise, request
 
 
 @pytest.fixture
@@ -145,8 +145,8 @@ def test_stream_message_that_does_not_continue_the_log_halts_the_server(a, first
 
 def test_new_coordinator_appends_nothing_until_it_has_read_as_far_as_its_voters():
     server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
-    stand(server, "b", "c", rank=1)
-    server.hear(msgspec.structs.replace(promise(server, "b"), commit=1))
+    become_candidate(server, "b", "c", rank=1)
+    server.receive(msgspec.structs.replace(promise(server, "b"), commit=1))
     server.wait(2 * APPEND_RETRY_INTERVAL)
     assert server.plays(Role.ESTABLISHING)
     assert not [effect for effect in server.others if isinstance(effect, AppendStream)]
@@ -188,8 +188,8 @@ def test_lower_ranks_do_not_wait_for_a_server_that_cannot_read_the_stream():
     server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
     for trouble in (None, Sentence("stream_login")):
         server.node.on_stream_trouble(trouble, server.time.now)
-        server.hear(from_peer("b", PreVote(round=1, rank=1, max_epoch_counter=0)))
-    assert [answer.eligible for _to, answer in server.said(PreVoteReply)] == [True, False]
+        server.receive(from_peer("b", PreVote(round=1, rank=1, max_epoch_counter=0)))
+    assert [answer.eligible for _to, answer in server.take_sent(PreVoteReply)] == [True, False]
 
 
 def test_coordinator_wakes_up_to_retry_an_append(a):

@@ -7,7 +7,7 @@ from coreto.core.consensus.timeouts import DOUBLINGS_MAX, OVERDUE_MAX, RECOVERY_
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Position
 from coreto.wire.peer import Append, AppendAccepted, PreVote, PreVoteReply, Promise
-from tests.support.machines import Server, epoch, establish, from_peer, stand
+from tests.support.machines import Server, become_candidate, epoch, establish, from_peer
 
 VOTERS = ("a", "b", "c")
 TIMEOUT = DEFAULTS.quorum_timeout
@@ -37,10 +37,10 @@ def test_answers_delayed_together_are_measured_by_the_first(now, factor):
 
 
 def test_candidate_with_a_late_promise_waits_longer_next_time(b):
-    given_up = stand(b, "a")
+    given_up = become_candidate(b, "a")
     b.wait(TIMEOUT + MOMENT)
     assert b.plays(Role.FOLLOWER)
-    b.hear(from_peer("a", Promise(epoch=given_up, last=Position(epoch(0, ""), 0), commit=0, config=None)))
+    b.receive(from_peer("a", Promise(epoch=given_up, last=Position(epoch(0, ""), 0), commit=0, config=None)))
     b.wait(3 * TIMEOUT)
     stand_again(b)
     b.wait(TIMEOUT + MOMENT)
@@ -48,7 +48,7 @@ def test_candidate_with_a_late_promise_waits_longer_next_time(b):
 
 
 def test_candidate_without_promises_does_not_wait_longer_next_time(b):
-    stand(b, "a")
+    become_candidate(b, "a")
     b.wait(3 * TIMEOUT)
     stand_again(b)
     b.wait(TIMEOUT + MOMENT)
@@ -57,13 +57,13 @@ def test_candidate_without_promises_does_not_wait_longer_next_time(b):
 
 def stand_again(server):
     """Let `a` answer the next call immediately."""
-    server.said(PreVote)
-    while not (calls := server.said(PreVote)):
+    server.take_sent(PreVote)
+    while not (calls := server.take_sent(PreVote)):
         server.turn(MOMENT)
     answer = PreVoteReply(
         round=calls[-1][1].round, rank=0, eligible=True, coordinator_is_alive=False, max_epoch_counter=0
     )
-    server.hear(from_peer("a", answer))
+    server.receive(from_peer("a", answer))
     server.turn(DEFAULTS.call_round)
     assert server.plays(Role.CANDIDATE)
 
@@ -72,10 +72,10 @@ def test_coordinator_that_stepped_down_because_of_late_answers_waits_longer_next
     before = establish(b, "a")
     b.wait(TIMEOUT + MOMENT)
     assert b.plays(Role.FOLLOWER), "C3"
-    b.hear(from_peer("a", AppendAccepted(epoch=before, match=1, seq=1)))
+    b.receive(from_peer("a", AppendAccepted(epoch=before, match=1, seq=1)))
     b.wait(3 * TIMEOUT)
     stand_again(b)
-    b.hear(from_peer("a", Promise(epoch=b.node.replica.promised, last=POSITION_ZERO, commit=0, config=None)))
+    b.receive(from_peer("a", Promise(epoch=b.node.replica.promised, last=POSITION_ZERO, commit=0, config=None)))
     b.wait(TIMEOUT + MOMENT)
     assert b.plays(Role.ESTABLISHING)
 
@@ -83,10 +83,10 @@ def test_coordinator_that_stepped_down_because_of_late_answers_waits_longer_next
 def test_late_answer_in_an_election_round_is_accepted_until_the_next_round(b):
     b.node.on_rank(1, b.time.now)
     b.turn()
-    number = b.said(PreVote)[-1][1].round
+    number = b.take_sent(PreVote)[-1][1].round
     b.turn(2 * DEFAULTS.call_round)
     answer = PreVoteReply(round=number, rank=0, eligible=True, coordinator_is_alive=False, max_epoch_counter=0)
-    b.hear(from_peer("a", answer))
+    b.receive(from_peer("a", answer))
     assert b.plays(Role.FOLLOWER), "the others may answer too"
     b.turn(DEFAULTS.call_round)
     assert b.plays(Role.CANDIDATE)
@@ -98,19 +98,19 @@ def test_late_answer_in_an_election_round_is_accepted_until_the_next_round(b):
     ids=["slow", "replaced", "cut off"],
 )
 def test_voter_waits_longer_for_a_coordinator_that_was_only_slow(b, returned, answers, waits):
-    b.hear(heartbeat("c", 1))
+    b.receive(heartbeat("c", 1))
     b.wait(DEFAULTS.suspect_high + MOMENT)
-    number = b.said(PreVote)[-1][1].round
-    b.hear(heartbeat(returned, 2))
+    number = b.take_sent(PreVote)[-1][1].round
+    b.receive(heartbeat(returned, 2))
     if answers:
-        b.hear(
+        b.receive(
             from_peer(
                 "c", PreVoteReply(round=number, rank=0, eligible=True, coordinator_is_alive=True, max_epoch_counter=0)
             )
         )
-    b.hear(heartbeat(returned, 2))
+    b.receive(heartbeat(returned, 2))
     b.wait(DEFAULTS.suspect_high + MOMENT)
-    assert (b.said(PreVote) == []) is waits
+    assert (b.take_sent(PreVote) == []) is waits
 
 
 def heartbeat(name, counter):

@@ -11,7 +11,7 @@ from coreto.core.effects import ReplyTo
 from coreto.core.settings import DEFAULTS
 from coreto.wire.envelope import read
 from coreto.wire.request_readers import READERS
-from tests.core.server.chatting import Town
+from tests.core.server.chat_server import ChatServer
 
 REQUESTS = 20_000
 NASTY = [
@@ -99,21 +99,21 @@ def harmless(raw):
 @pytest.mark.parametrize("seed", range(4))
 def test_any_request_gets_exactly_one_valid_reply(seed):
     chance = random.Random(seed)
-    town = Town()
-    town.replies.clear()
+    chat_server = ChatServer()
+    chat_server.replies.clear()
     for number in range(REQUESTS // 4):
         raw = draw(chance)
         if not harmless(raw):
             continue
         route = (str(number).encode(), b"")
-        town.node.on_request(route, raw, town.time.now)
-        town.end_turn()
-        if not town.replies:
-            town.wait(DEFAULTS.read_wait + 0.1, step=0.2)  # it asked for an index that does not exist yet
-        (reply,) = [effect for effect in town.replies if isinstance(effect, ReplyTo)]
-        town.replies.clear()
+        chat_server.node.on_request(route, raw, chat_server.time.now)
+        chat_server.end_turn()
+        if not chat_server.replies:
+            chat_server.wait(DEFAULTS.read_wait + 0.1, step=0.2)  # it asked for an index that does not exist yet
+        (reply,) = [effect for effect in chat_server.replies if isinstance(effect, ReplyTo)]
+        chat_server.replies.clear()
         assert reply.route == route
         check(raw, reply.body)
         if number % 500 == 0:
-            town.turn(0.1)
-    assert town.halted == ""
+            chat_server.turn(0.1)
+    assert chat_server.halted == ""

@@ -23,7 +23,7 @@ def append(follower, count=1):
     log, made = follower.node.log, epoch(1, "c")
     batches = (make_batch(log.last.index + 1, made, [entry(Noop())] * count, log.chain),) if count else ()
     message = Append(epoch=made, prev=log.last, batches=batches, commit=log.last.index, published=0, seq=1)
-    follower.hear(from_peer("c", message))
+    follower.receive(from_peer("c", message))
 
 
 def readies(server):
@@ -44,7 +44,7 @@ def busy():
 
 def test_busy_follower_acknowledges_immediately_and_applies_later(busy):
     node = busy.node
-    assert busy.said(AppendAccepted)[-1][1].match == node.log.durable_index == node.log.last.index
+    assert busy.take_sent(AppendAccepted)[-1][1].match == node.log.durable_index == node.log.last.index
     assert node.chat.applied < node.replica.commit_index
     assert node.deadline() <= busy.time.now + PAUSE_SECONDS
     busy.time.now = node.deadline()
@@ -139,11 +139,11 @@ def test_coordinator_with_a_cached_quorum_steps_down_in_time():
 
 
 def test_idle_follower_answers_every_heartbeat_and_starts_no_election(idle):
-    idle.said(AppendAccepted)
+    idle.take_sent(AppendAccepted)
     for _ in range(30):
         idle.time.now += DEFAULTS.heartbeat
         append(idle, 0)
-        assert len(idle.said(AppendAccepted)) == 1
+        assert len(idle.take_sent(AppendAccepted)) == 1
         assert not idle.node.election.is_pre_voting
 
 
@@ -154,7 +154,7 @@ def test_idle_follower_applies_an_entry_as_soon_as_a_heartbeat_commits_it(idle, 
     append(idle)
     unchanged = Append(epoch=coordinator_epoch, prev=node.log.last, batches=(), commit=commit, published=0, seq=1)
     for _ in range(heartbeats_before):
-        idle.hear(from_peer("c", unchanged))
+        idle.receive(from_peer("c", unchanged))
     append(idle, 0)
     assert node.chat.applied == commit + 1
 
@@ -195,5 +195,5 @@ def test_idle_follower_skips_timers_only_for_unchanged_heartbeats(idle, has_news
             idle.time.now += DEFAULTS.heartbeat
             rank = 10 + number if has_news else 10
             beat = Append(epoch=epoch(1, "c"), prev=last, batches=(), commit=last.index, published=0, seq=1, rank=rank)
-            idle.hear(from_peer("c", beat))
+            idle.receive(from_peer("c", beat))
     assert timers.call_count >= 30 if has_news else timers.call_count < 15

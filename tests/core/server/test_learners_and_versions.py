@@ -29,51 +29,51 @@ def join(name="d", **fields):
 
 
 def test_learner_receives_the_log(c):
-    c.hear(join())
+    c.receive(join())
     assert learners(c) == ["d"]
     c.turn(c.settings.heartbeat)
-    assert "d" in dict(c.said(Append))
+    assert "d" in dict(c.take_sent(Append))
 
 
 def test_learner_that_stops_normally_is_removed_immediately(c):
-    c.hear(join())
-    c.hear(from_peer("d", Leave()))
+    c.receive(join())
+    c.receive(from_peer("d", Leave()))
     assert learners(c) == []
-    c.said(Append)
+    c.take_sent(Append)
     c.turn(c.settings.heartbeat)
-    assert "d" not in dict(c.said(Append))
+    assert "d" not in dict(c.take_sent(Append))
 
 
 def test_leave_message_from_a_voter_is_ignored(c):
-    c.hear(from_peer("a", Leave()))
+    c.receive(from_peer("a", Leave()))
     assert c.node.status(c.time.now)["voters"] == list(VOTERS)
 
 
 def test_stopping_learner_sends_a_leave_message():
     learner = Server("d", VOTERS)
-    learner.hear(
+    learner.receive(
         from_peer("c", Append(epoch=Epoch(1, "r-c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1))
     )
     learner.node.leave()
     learner.turn()
-    assert [to for to, _ in learner.said(Leave)] == ["c"]
+    assert [to for to, _ in learner.take_sent(Leave)] == ["c"]
 
 
 def test_stopping_voter_does_not_send_a_leave_message(c):
     c.node.leave()
     c.turn()
-    assert c.said(Leave) == []
+    assert c.take_sent(Leave) == []
 
 
 def test_learner_of_a_different_version_is_refused(c):
-    c.hear(join(apply=OTHER))
-    assert [(to, message.rule) for to, message in c.said(JoinRefused)] == [("d", "other_version")]
+    c.receive(join(apply=OTHER))
+    assert [(to, message.rule) for to, message in c.take_sent(JoinRefused)] == [("d", "other_version")]
     assert learners(c) == []
 
 
 def test_refused_learner_of_a_different_version_halts_and_reports_the_reason():
     learner = Server("d", VOTERS)
-    learner.hear(from_peer("c", JoinRefused(rule="other_version")))
+    learner.receive(from_peer("c", JoinRefused(rule="other_version")))
     learner.turn(1.0)
     assert "coreto --version" in learner.halted
 
@@ -81,12 +81,14 @@ def test_refused_learner_of_a_different_version_halts_and_reports_the_reason():
 def test_voter_halts_if_its_peers_have_a_different_version():
     server = Server("a", VOTERS, greeted=False)
     answer = HelloReply(nonce=0, accepted=True, promised=Epoch(0, ""), match=0, apply=OTHER)
-    server.hear(from_peer("b", answer, incarnation=0))
+    server.receive(from_peer("b", answer, incarnation=0))
     assert "coreto --version" in server.halted
 
 
 def test_voter_that_was_not_upgraded_does_not_halt_the_majority(c):
-    c.hear(from_peer("b", HelloReply(nonce=0, accepted=True, promised=Epoch(0, ""), match=0, apply=APPLY_VERSION - 1)))
+    c.receive(
+        from_peer("b", HelloReply(nonce=0, accepted=True, promised=Epoch(0, ""), match=0, apply=APPLY_VERSION - 1))
+    )
     assert not c.halted
 
 

@@ -23,7 +23,7 @@ def lead():
     return made
 
 
-def told(server):
+def take_replies(server):
     """Return the answers to waiting requests."""
     found, server.replies = server.replies, []
     return [read_reply(reply.body)[1] for reply in found]
@@ -70,12 +70,12 @@ def test_membership_change_is_answered_when_its_entry_is_committed(lead):
     alive, lead.alive = lead.alive, set()
     assert lead.change("promote", "x") == {}
     lead.turn(DEFAULTS.heartbeat)
-    assert told(lead) == []
+    assert take_replies(lead) == []
     lead.alive = alive
     lead.turn(DEFAULTS.heartbeat)
     lead.settle()
     lead.turn()
-    (answer,) = told(lead)
+    (answer,) = take_replies(lead)
     assert (answer["status"], answer["voters"]) == ("OK", ["a", "b", "c", "x"])
 
 
@@ -83,8 +83,8 @@ def test_outcome_of_a_membership_change_is_unknown_if_the_coordinator_steps_down
     """The next coordinator may commit or replace it."""
     lead.alive = set()
     lead.change("promote", "x")
-    lead.hear(from_peer("a", StaleEpoch(promised=epoch(9, "a"))))
-    (answer,) = told(lead)
+    lead.receive(from_peer("a", StaleEpoch(promised=epoch(9, "a"))))
+    (answer,) = take_replies(lead)
     assert (answer["status"], answer["code"]) == ("erro", "unknown")
 
 
@@ -95,19 +95,19 @@ def test_membership_change_is_not_confirmed_if_its_log_entry_was_replaced(lead):
     log = lead.node.log
     before = log.position_at(log.last.index - 1)
     other = make_batch(log.last.index, epoch(9, "a"), [entry(Noop(), 99)], log.chain_at(before.index))
-    lead.hear(
+    lead.receive(
         from_peer(
             "a",
             Append(epoch=epoch(9, "a"), prev=before, batches=(other,), commit=other.last, published=0, seq=1),
         )
     )
-    assert [answer["code"] for answer in told(lead)] == ["unknown"]
+    assert [answer["code"] for answer in take_replies(lead)] == ["unknown"]
 
 
 def test_membership_change_sent_to_a_follower_is_refused_with_the_coordinators_name():
     server = Server("b", VOTERS)
     heartbeat = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
-    server.hear(from_peer("c", heartbeat))
+    server.receive(from_peer("c", heartbeat))
     answer = server.ask(request("promote", name="x"))
     assert (answer["code"], answer["rule"]) == ("bad_request", "not_coordinator")
     assert "'c'" in answer["description"]
@@ -180,7 +180,7 @@ def set_clock(server, *, trusted, **data):
     before = server.node.clock.read(now)
     server.node.on_request(ROUTE, request("clock", **data), now, trusted=trusted)
     server.end_turn()
-    return told(server)[-1], round(server.node.clock.read(now) - before)
+    return take_replies(server)[-1], round(server.node.clock.read(now) - before)
 
 
 def test_sender_without_the_cluster_key_can_set_a_clock_only_near_the_true_time(lead):
@@ -200,8 +200,8 @@ def test_sender_with_the_cluster_key_can_set_a_clock_to_any_time(lead):
 def test_follower_forwards_a_teachers_membership_change_without_the_key():
     follower = Server("b", VOTERS)
     append = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
-    follower.hear(from_peer("c", append))
+    follower.receive(from_peer("c", append))
     change = request("promote", name="x", level="linear")
     follower.node.on_request(ROUTE, change, follower.time.now, trusted=False, source=TEACHER)
     follower.turn()
-    assert ([to for to, _forward in follower.said(Forward)], told(follower)) == (["c"], [])
+    assert ([to for to, _forward in follower.take_sent(Forward)], take_replies(follower)) == (["c"], [])

@@ -20,12 +20,12 @@ def server():
 
 def test_server_with_a_new_address_sends_it_to_the_reference_and_all_peers(server):
     server.others.clear()
-    server.said(Hello)
+    server.take_sent(Hello)
     server.node.change_address(NEW)
     server.turn()
     told = [effect.request for effect in server.others if isinstance(effect, AskReference)]
     assert [request.address for request in told if isinstance(request, Heartbeat | RankRequest)] == [NEW]
-    assert {name: hello.address for name, hello in server.said(Hello)} == {"a": NEW, "c": NEW}
+    assert {name: hello.address for name, hello in server.take_sent(Hello)} == {"a": NEW, "c": NEW}
 
 
 def hello(address):
@@ -42,9 +42,9 @@ def test_server_connects_to_the_new_address_that_a_peer_sends_in_its_hello(serve
     config = Config(tuple(Voter(replica(name), name, OLD if name == "a" else "") for name in "abc"))
     server.node.log.config = config
     server.others.clear()
-    server.hear(hello(OLD))
+    server.receive(hello(OLD))
     assert connections(server) == []
-    server.hear(hello(NEW))
+    server.receive(hello(NEW))
     assert connections(server) == [NEW]
-    server.hear(hello(NEW))
+    server.receive(hello(NEW))
     assert connections(server) == []

@@ -13,7 +13,7 @@ from coreto.wire.limits import CLOCK_AHEAD_MAX, CLOCK_MAX
 from coreto.wire.log import POSITION_ZERO, Noop, Position, RequestKey, make_batch
 from coreto.wire.peer import Append, AppendAccepted, Join, Prepare, Promise
 from coreto.wire.services import Heartbeat, RankRequest
-from tests.core.server.chatting import Town
+from tests.core.server.chat_server import ChatServer
 from tests.support.machines import Server, entry, epoch, establish, from_peer, request
 
 VOTERS = ("a", "b", "c")
@@ -32,16 +32,16 @@ def asked(server):
 
 def test_single_server_acknowledges_only_stored_writes():
     """G1 and D1: with one voter, no answer before the sync."""
-    town = Town()
-    town.slow_disk = True
-    assert town.publish("oi") == {}
-    town.sync()
-    assert len(town.replies) == 1
-    town.slow_disk = False
-    town.start()
-    town.turn()
-    town.turn()
-    assert [row["message"] for row in town.tell("history", channel="geral")["messages"]] == ["oi"]
+    chat_server = ChatServer()
+    chat_server.slow_disk = True
+    assert chat_server.publish("oi") == {}
+    chat_server.sync()
+    assert len(chat_server.replies) == 1
+    chat_server.slow_disk = False
+    chat_server.start()
+    chat_server.turn()
+    chat_server.turn()
+    assert [row["message"] for row in chat_server.send("history", channel="geral")["messages"]] == ["oi"]
 
 
 def test_server_writes_to_disk_only_once_for_messages_handled_together():
@@ -49,10 +49,10 @@ def test_server_writes_to_disk_only_once_for_messages_handled_together():
     server = Server("b", VOTERS)
     server.slow_disk = True
     heartbeat = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
-    server.hear(from_peer("c", heartbeat), from_peer("c", heartbeat))
+    server.receive(from_peer("c", heartbeat), from_peer("c", heartbeat))
     assert len(server.unsynced) == 1
     server.sync()
-    assert len(server.said(AppendAccepted)) == 2
+    assert len(server.take_sent(AppendAccepted)) == 2
 
 
 def test_follower_writes_new_entries_before_it_applies_old_ones():
@@ -62,7 +62,7 @@ def test_follower_writes_new_entries_before_it_applies_old_ones():
     first = make_batch(1, epoch_one, entries[:1], 0)
     second = make_batch(2, epoch_one, entries[1:], first.chain)
     append = Append(epoch=epoch_one, prev=POSITION_ZERO, batches=(first,), commit=0, published=0, seq=1)
-    server.hear(from_peer("c", append))
+    server.receive(from_peer("c", append))
     node, now = server.node, server.time.now
     prev = Position(epoch_one, 1)
     node.wake(now)
@@ -80,11 +80,11 @@ def test_follower_writes_new_entries_before_it_applies_old_ones():
 def test_coordinator_writes_to_disk_only_after_it_has_sent_appends_and_answers():
     server = Server("a", VOTERS)
     establish(server, "b", "c")
-    server.said(Append)
+    server.take_sent(Append)
     server.slow_disk = True
     server.work(1, request("login", user="ana"), RequestKey(2, 1, 1))
     server.sync()
-    ((_, told), *_) = server.said(Append)
+    ((_, told), *_) = server.take_sent(Append)
     node, now = server.node, server.time.now + DEFAULTS.spare_delay
     node.wake(now)
     node.on_peer(from_peer("b", AppendAccepted(epoch=told.epoch, seq=told.seq, match=node.log.last.index)), now)
@@ -102,26 +102,26 @@ def test_coordinator_writes_to_disk_only_after_it_has_sent_appends_and_answers()
 def test_iteration_without_a_change_writes_nothing_to_disk():
     server = Server("b", VOTERS)
     heartbeat = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
-    server.hear(from_peer("c", heartbeat))
+    server.receive(from_peer("c", heartbeat))
     server.slow_disk = True
-    server.hear(from_peer("c", heartbeat))
+    server.receive(from_peer("c", heartbeat))
     assert server.unsynced == []
 
 
 def test_restarted_server_reapplies_the_entries_that_follow_its_checkpoint():
     """§10: derived rows are on disk only up to the checkpoint."""
-    town = Town()
+    chat_server = ChatServer()
     for number in range(DEFAULTS.flush_entries):
-        town.publish(str(number))
-    checkpoint = int(town.disk.meta["checkpoint"][0])
-    assert 0 < checkpoint <= town.node.chat.applied
-    digest, applied = town.node.chat.digest, town.node.chat.applied
-    town.start()
-    town.turn()
-    town.turn()
-    assert town.node.chat.applied >= applied
-    assert town.tell("history", channel="geral")["messages"][-1]["message"] == str(DEFAULTS.flush_entries - 1)
-    assert digest == town.node.chat.digest, "a noop changes no state"
+        chat_server.publish(str(number))
+    checkpoint = int(chat_server.disk.meta["checkpoint"][0])
+    assert 0 < checkpoint <= chat_server.node.chat.applied
+    digest, applied = chat_server.node.chat.digest, chat_server.node.chat.applied
+    chat_server.start()
+    chat_server.turn()
+    chat_server.turn()
+    assert chat_server.node.chat.applied >= applied
+    assert chat_server.send("history", channel="geral")["messages"][-1]["message"] == str(DEFAULTS.flush_entries - 1)
+    assert digest == chat_server.node.chat.digest, "a noop changes no state"
 
 
 # Messages to others.
@@ -177,8 +177,8 @@ def test_every_change_of_a_servers_role_is_reported_with_its_reason():
 
 
 def test_status_describes_the_role_the_log_and_the_voters():
-    town = Town()
-    status = town.tell("status")
+    chat_server = ChatServer()
+    status = chat_server.send("status")
     assert (status["role"], status["name"], status["coordinator"], status["lag"]) == ("coordinator", "a", "a", 0)
     assert (status["voters"], status["commit"], status["epoch"]) == (["a"], status["applied"], 1)
 
@@ -189,12 +189,12 @@ def test_halted_server_acknowledges_nothing_and_keeps_its_files():
     establish(server, "a")
     before = list(server.disk.batches)
     other = make_batch(1, epoch(9, "c"), [entry(Noop())], 0)
-    server.hear(
+    server.receive(
         from_peer("c", Append(epoch=epoch(9, "c"), prev=POSITION_ZERO, batches=(other,), commit=0, published=0, seq=1))
     )
     assert "would remove entry" in server.halted
     server.wait(1.0)
-    assert (server.disk.batches, server.said(AppendAccepted)) == (before, [])
+    assert (server.disk.batches, server.take_sent(AppendAccepted)) == (before, [])
 
 
 # External servers.
@@ -211,15 +211,15 @@ def refused(server):
 def test_a_server_of_a_different_cluster_is_reported_once():
     """Scenario S28: it is reported, but does not flood the journal."""
     server = Server("b", VOTERS)
-    server.hear(stranger(), stranger())
-    server.hear(stranger(name="y"))
+    server.receive(stranger(), stranger())
+    server.receive(stranger(name="y"))
     assert refused(server) == [("r-z", "other")]
 
 
 def test_number_of_reported_clusters_is_limited():
     server = Server("b", VOTERS)
     for number in range(CLUSTERS_MAX + 5):
-        server.hear(stranger(f"other{number}"))
+        server.receive(stranger(f"other{number}"))
     assert len(refused(server)) == CLUSTERS_MAX
 
 
@@ -257,7 +257,7 @@ def test_reference_cannot_exhaust_a_servers_lamport_clock():
 
 def test_server_of_our_own_cluster_is_not_reported_as_belonging_to_another():
     server = Server("b", VOTERS)
-    server.hear(stranger(server.node.identity.cluster))
+    server.receive(stranger(server.node.identity.cluster))
     assert refused(server) == []
 
 
@@ -266,12 +266,12 @@ def test_message_addressed_to_an_earlier_replica_is_ignored(receiver, heard):
     """The address may belong to a new replica, which has promised nothing."""
     server = Server("b", VOTERS)
     message = from_peer("c", Prepare(epoch=epoch(3, "c"), commit=0))
-    server.hear(msgspec.structs.replace(message, receiver=receiver))
+    server.receive(msgspec.structs.replace(message, receiver=receiver))
     assert (server.node.replica.promised == epoch(3, "c")) is heard
     assert refused(server) == []
 
 
 def test_sent_message_contains_the_replica_id_of_its_receiver():
     server = Server("b", VOTERS)
-    server.hear(from_peer("c", Prepare(epoch=epoch(3, "c"), commit=0)))
-    assert [message.receiver for _, message in server.said(Promise)] == ["r-c"]
+    server.receive(from_peer("c", Prepare(epoch=epoch(3, "c"), commit=0)))
+    assert [message.receiver for _, message in server.take_sent(Promise)] == ["r-c"]

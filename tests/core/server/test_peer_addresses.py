@@ -10,7 +10,17 @@ from coreto.wire.broker_messages import Ready
 from coreto.wire.log import POSITION_ZERO, Config, Voter, make_batch
 from coreto.wire.peer import Append, Hello, Join, Prepare
 from coreto.wire.services import Heartbeat, ListServers
-from tests.support.machines import Server, config_of, entry, epoch, establish, from_peer, position, promise, stand
+from tests.support.machines import (
+    Server,
+    become_candidate,
+    config_of,
+    entry,
+    epoch,
+    establish,
+    from_peer,
+    position,
+    promise,
+)
 
 VOTERS = ("a", "b", "c")
 NEWER = Config((*config_of(VOTERS).voters, Voter("r-d", "d", "at d")))
@@ -34,7 +44,7 @@ def row(name, address):
     return {"name": name, "rank": 1, "address": address}
 
 
-def told(server, *rows):
+def receive_server_list(server, *rows):
     server.node.on_list(list(rows), server.time.now)
     server.turn()
 
@@ -53,64 +63,64 @@ def test_started_server_connects_to_every_other_voter(b):
 
 def test_server_connects_to_a_voter_at_its_listed_address(b):
     met(b)
-    told(b, row("a", "at a"), row("b", "at b"))
+    receive_server_list(b, row("a", "at a"), row("b", "at b"))
     assert met(b) == [("a", "at a")]
 
 
 def test_candidate_connects_to_voters_of_the_newest_configuration(b):
     """Without `d` there may be no majority of the newest configuration, which our log does not have (P3)."""
-    stand(b, "a")
-    b.said(Prepare)
+    become_candidate(b, "a")
+    b.take_sent(Prepare)
     met(b)
-    b.hear(promise(b, "a", position(1, 7), NEWER))
+    b.receive(promise(b, "a", position(1, 7), NEWER))
     assert met(b) == [("d", "at d")]
     b.wait(DEFAULTS.prepare_again)
-    assert "d" in [to for to, _ in b.said(Prepare)]
+    assert "d" in [to for to, _ in b.take_sent(Prepare)]
     assert met(b) == [], "once"
 
 
 def test_late_message_with_an_old_address_does_not_replace_the_new_address(b):
-    told(b, row("a", "new"))
-    b.hear(append())
+    receive_server_list(b, row("a", "new"))
+    b.receive(append())
     met(b)
-    b.hear(from_peer("a", Join(name="a", address="old")))
+    b.receive(from_peer("a", Join(name="a", address="old")))
     assert met(b) == [("a", "old")]
-    told(b, row("a", "new"))
+    receive_server_list(b, row("a", "new"))
     assert met(b) == [("a", "new")]
 
 
 def test_server_does_not_reconnect_to_a_voter_with_an_unchanged_address(b):
-    told(b, row("a", "at a"))
+    receive_server_list(b, row("a", "at a"))
     met(b)
-    told(b, row("a", "at a"))
+    receive_server_list(b, row("a", "at a"))
     assert met(b) == []
 
 
 def test_server_connects_to_the_new_address_of_a_voter(b):
-    told(b, row("a", "at a"))
+    receive_server_list(b, row("a", "at a"))
     met(b)
-    told(b, row("a", "elsewhere"))
+    receive_server_list(b, row("a", "elsewhere"))
     assert met(b) == [("a", "elsewhere")]
 
 
 @pytest.mark.parametrize("replica", ["r-z", ""])
 def test_another_replica_with_the_same_name_does_not_replace_a_voter(b, replica):
-    told(b, {**row("a", "at a"), "replica": "r-a"})
+    receive_server_list(b, {**row("a", "at a"), "replica": "r-a"})
     met(b)
-    told(b, {**row("a", "elsewhere"), "replica": replica})
+    receive_server_list(b, {**row("a", "elsewhere"), "replica": replica})
     assert met(b) == []
 
 
 @pytest.mark.parametrize("rows", [[], [{}], ["x"], [None], [row("a", 7)], [row("a", "")], [row("z", "at z")]])
 def test_server_connects_only_to_listed_voters_with_valid_addresses(b, rows):
     met(b)
-    told(b, *rows)
+    receive_server_list(b, *rows)
     assert met(b) == []
 
 
 def test_server_connects_to_a_new_voter_at_its_configured_address(b):
     met(b)
-    b.hear(append(make_batch(1, epoch(1, "c"), [entry(NEWER)], 0)))
+    b.receive(append(make_batch(1, epoch(1, "c"), [entry(NEWER)], 0)))
     b.turn()
     assert met(b) == [("d", "at d")]
 
@@ -121,22 +131,22 @@ def test_server_reconnects_to_a_returning_voter(b):
     three = make_batch(3, epoch(1, "c"), [entry(NEWER)], two.chain)
     for upto, whom in ((1, [("d", "at d")]), (2, []), (3, [("d", "at d")])):
         met(b)
-        b.hear(append(*(one, two, three)[:upto]))
+        b.receive(append(*(one, two, three)[:upto]))
         b.turn()
         assert met(b) == whom
 
 
 def test_address_listed_by_the_reference_takes_precedence_over_the_configured_one(b):
-    b.hear(append(make_batch(1, epoch(1, "c"), [entry(NEWER)], 0)))
+    b.receive(append(make_batch(1, epoch(1, "c"), [entry(NEWER)], 0)))
     b.turn()
-    told(b, row("d", "elsewhere"))
+    receive_server_list(b, row("d", "elsewhere"))
     b.start()
     b.turn()
     assert ("d", "elsewhere") in met(b)
 
 
 def test_addresses_of_peers_survive_a_restart(b):
-    told(b, row("a", "at a"), row("c", "at c"))
+    receive_server_list(b, row("a", "at a"), row("c", "at c"))
     b.start()
     b.turn()
     assert met(b) == [("a", "at a"), ("c", "at c")]
@@ -155,9 +165,9 @@ def lists_asked(server, seconds):
 def test_server_list_is_requested_often_while_an_address_is_unknown():
     server = Server("b", VOTERS, rank=2, look_up=True)
     assert lists_asked(server, 10 * LIST_RETRY_INTERVAL) >= 8
-    told(server, row("a", "at a"))
+    receive_server_list(server, row("a", "at a"))
     assert lists_asked(server, 10 * LIST_RETRY_INTERVAL) >= 8, "one is missing still"
-    told(server, row("a", "at a"), row("c", "at c"))
+    receive_server_list(server, row("a", "at a"), row("c", "at c"))
     assert lists_asked(server, LIST_REFRESH_INTERVAL - 0.1) == 0
     assert lists_asked(server, 0.2) == 1, "a server may come back elsewhere"
 
@@ -192,9 +202,9 @@ def readies(server):
 
 def test_broker_immediately_receives_a_heartbeat_after_a_change_of_coordinator(b):
     readies(b)
-    b.hear(append())
+    b.receive(append())
     assert readies(b) == [("follower", epoch(1, "c"))]
-    b.hear(append())
+    b.receive(append())
     assert readies(b) == []
     b.turn(DEFAULTS.heartbeat)
     assert len(readies(b)) == 1
@@ -204,5 +214,5 @@ def test_server_remembers_a_limited_number_of_other_servers_that_greet_it(b, mon
     monkeypatch.setattr(peer_addresses, "NON_VOTERS_MAX", 2)
     met(b)
     for name in "xyzzx":
-        b.hear(from_peer(name, Hello(promised=epoch(0), last=0, nonce=5, name=name, address=f"at {name}")))
+        b.receive(from_peer(name, Hello(promised=epoch(0), last=0, nonce=5, name=name, address=f"at {name}")))
     assert [name for name, _address in met(b)] == list("xyzx")

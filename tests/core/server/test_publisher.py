@@ -18,8 +18,8 @@ from coreto.wire.log import (
 )
 from coreto.wire.peer import Append, StaleEpoch
 from coreto.wire.publication import read_publication
-from tests.core.server.chatting import Town
-from tests.support.machines import Server, acknowledge, entry, epoch, establish, from_peer, request, stand
+from tests.core.server.chat_server import ChatServer
+from tests.support.machines import Server, acknowledge, become_candidate, entry, epoch, establish, from_peer, request
 
 VOTERS = ("a", "b", "c")
 
@@ -34,7 +34,7 @@ def texts(server):
     return [(item.topic, item.seq, item.message) for item in messages(server)]
 
 
-def say(text, n):
+def publish_request(text, n):
     return request("publish", user="ana", channel="geral", message=text), RequestKey(2, n, 1)
 
 
@@ -47,13 +47,13 @@ def b():
     server.work(1, request("login", user="ana"), RequestKey(2, 1, 1))
     server.work(2, request("channel", channel="geral"), RequestKey(2, 2, 1))
     acknowledge(server, "a")
-    server.said(Append)
+    server.take_sent(Append)
     return server
 
 
 def test_message_is_published_only_after_its_commit(b):
     """I10: published implies committed."""
-    b.work(3, *say("oi", 3))
+    b.work(3, *publish_request("oi", 3))
     assert messages(b) == []
     acknowledge(b, "a")
     (item,) = messages(b)
@@ -61,15 +61,17 @@ def test_message_is_published_only_after_its_commit(b):
 
 
 def test_messages_are_published_in_log_order(b):
-    items = tuple(WorkItem(n, say("", n)[1], 4500, 0, read(say(str(n), n)[0])) for n in (3, 4, 5))
+    items = tuple(
+        WorkItem(n, publish_request("", n)[1], 4500, 0, read(publish_request(str(n), n)[0])) for n in (3, 4, 5)
+    )
     b.from_broker(b.frame(*items))
     acknowledge(b, "a")
     assert texts(b) == [("geral", 1, "3"), ("geral", 2, "4"), ("geral", 3, "5")]
 
 
 def test_second_copy_of_a_message_is_not_published_again(b):
-    b.work(3, *say("oi", 3))
-    b.work(3, *say("oi", 3))
+    b.work(3, *publish_request("oi", 3))
+    b.work(3, *publish_request("oi", 3))
     acknowledge(b, "a")
     assert texts(b) == [("geral", 1, "oi")]
 
@@ -81,9 +83,9 @@ def test_refused_message_is_not_published(b):
 
 
 def test_direct_message_is_published_to_its_receiver():
-    town = Town()
-    town.message("ana", "bia", "oi")
-    (item,) = messages(town)
+    chat_server = ChatServer()
+    chat_server.message("ana", "bia", "oi")
+    (item,) = messages(chat_server)
     assert (item.topic, item.direct, item.user, item.seq) == ("bia", True, "ana", 1)
 
 
@@ -106,7 +108,7 @@ def follower(count, commit, published, then=()):
         published=published,
         seq=1,
     )
-    server.hear(from_peer("c", made))
+    server.receive(from_peer("c", made))
     return server
 
 
@@ -115,8 +117,8 @@ def take_over(server):
     from tests.support.machines import promise
 
     server.wait(1.0)
-    stand(server, "a", "c")
-    server.hear(promise(server, "a"))
+    become_candidate(server, "a", "c")
+    server.receive(promise(server, "a"))
     acknowledge(server, "a")
     assert server.plays(Role.COORDINATOR)
 
@@ -153,10 +155,10 @@ def test_published_message_is_not_published_again():
 
 
 def test_index_of_the_last_published_message_is_sent_with_appends_and_stored(b):
-    b.work(3, *say("oi", 3))
+    b.work(3, *publish_request("oi", 3))
     acknowledge(b, "a")
     b.turn(0.1)
-    assert [message.published for to, message in b.said(Append) if to == "c"][-1] == 5
+    assert [message.published for to, message in b.take_sent(Append) if to == "c"][-1] == 5
     server = follower(4, 8, 6)
     server.start()
     take_over(server)
@@ -164,10 +166,10 @@ def test_index_of_the_last_published_message_is_sent_with_appends_and_stored(b):
 
 
 def test_deposed_coordinator_stops_publishing(b):
-    b.work(3, *say("oi", 3))
-    b.hear(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
+    b.work(3, *publish_request("oi", 3))
+    b.receive(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
     late = Append(epoch=epoch(9, "c"), prev=b.node.log.last, batches=(), commit=5, published=4, seq=1)
-    b.hear(from_peer("c", late))
+    b.receive(from_peer("c", late))
     assert b.node.chat.applied == 5
     assert messages(b) == []
 
@@ -180,13 +182,13 @@ def test_new_coordinator_publishes_messages_of_a_renamed_channel_under_its_new_n
 
 
 def test_topic_that_is_hidden_in_the_same_commit_is_not_published():
-    town = Town()
-    town.slow_disk = True
+    chat_server = ChatServer()
+    chat_server.slow_disk = True
     for user in ("ana", "bia"):
-        town.tell("change_channel", user=user, channel="geral", topic=f"by {user}")
-    town.tell("moderate", action="hide", user="bia")
-    town.sync()
-    assert [item.user for item in messages(town)] == ["ana"]
+        chat_server.send("change_channel", user=user, channel="geral", topic=f"by {user}")
+    chat_server.send("moderate", action="hide", user="bia")
+    chat_server.sync()
+    assert [item.user for item in messages(chat_server)] == ["ana"]
 
 
 def test_erased_message_is_published_as_a_note():

@@ -9,7 +9,7 @@ from coreto.core.server import read_queue
 from coreto.wire.envelope import read_reply
 from coreto.wire.name_codes import new_code
 from coreto.wire.services import TEACHER
-from tests.core.server.chatting import Town
+from tests.core.server.chat_server import ChatServer
 from tests.support.machines import Server, acknowledge, establish, request
 
 HISTORY = request("history", channel="geral", limit=300)
@@ -17,13 +17,13 @@ PUBLISH = request("publish", user="ana", channel="geral", message="oi")
 
 
 @pytest.fixture
-def town():
+def chat_server():
     """Each `HISTORY` takes a whole turn."""
-    town = Town()
-    send(town, *[("writer", PUBLISH)] * 300)
-    town.ask(HISTORY)
-    town.replies.clear()
-    return town
+    chat_server = ChatServer()
+    send(chat_server, *[("writer", PUBLISH)] * 300)
+    chat_server.ask(HISTORY)
+    chat_server.replies.clear()
+    return chat_server
 
 
 def send(server, *requests):
@@ -46,20 +46,20 @@ def served(server, turns=0):
     return [sender for sender, data in replies(server, turns) if "code" not in data]
 
 
-def test_write_overtakes_a_hundred_reads_and_all_are_answered(town):
-    send(town, *[("reader", HISTORY)] * 100, ("writer", PUBLISH))
-    assert sorted(served(town)) == ["reader", "writer"]
-    assert town.node.deadline() <= town.time.now
-    assert served(town, turns=99) == ["reader"] * 99
-    assert town.node.deadline() > town.time.now
+def test_write_overtakes_a_hundred_reads_and_all_are_answered(chat_server):
+    send(chat_server, *[("reader", HISTORY)] * 100, ("writer", PUBLISH))
+    assert sorted(served(chat_server)) == ["reader", "writer"]
+    assert chat_server.node.deadline() <= chat_server.time.now
+    assert served(chat_server, turns=99) == ["reader"] * 99
+    assert chat_server.node.deadline() > chat_server.time.now
 
 
-def test_each_turn_of_a_write_flood_answers_a_read(town):
-    send(town, *[("reader", HISTORY)] * 6)
+def test_each_turn_of_a_write_flood_answers_a_read(chat_server):
+    send(chat_server, *[("reader", HISTORY)] * 6)
     for _ in range(5):
-        town.time.now += 0.005
-        send(town, *[("writer", PUBLISH)] * 50)
-    assert served(town).count("reader") == 6
+        chat_server.time.now += 0.005
+        send(chat_server, *[("writer", PUBLISH)] * 50)
+    assert served(chat_server).count("reader") == 6
 
 
 @pytest.mark.parametrize(
@@ -71,62 +71,62 @@ def test_each_turn_of_a_write_flood_answers_a_read(town):
     ],
     ids=["one connection", "one computer", "one service"],
 )
-def test_flood_neither_delays_nor_displaces_another_reader(town, monkeypatch, flood, modest):
+def test_flood_neither_delays_nor_displaces_another_reader(chat_server, monkeypatch, flood, modest):
     monkeypatch.setattr(read_queue, "READS_MAX", 20)
-    send(town, *[(sender, HISTORY) for sender in flood], modest)
-    assert [data.get("code") for _sender, data in replies(town)].count("overloaded") == 31
-    assert "lab/ana" in served(town, turns=1)
+    send(chat_server, *[(sender, HISTORY) for sender in flood], modest)
+    assert [data.get("code") for _sender, data in replies(chat_server)].count("overloaded") == 31
+    assert "lab/ana" in served(chat_server, turns=1)
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_pipelined_reads_of_each_connection_are_answered_in_order(town, seed):
+def test_pipelined_reads_of_each_connection_are_answered_in_order(chat_server, seed):
     reads = {"history": HISTORY, **{service: request(service, user="ana") for service in ("users", "places")}}
     choice = random.Random(seed).choice
     sent = [(choice(["lab/ana", "lab/bia", "home/caio"]), choice(list(reads))) for _ in range(60)]
     for start in range(0, len(sent), 6):
-        send(town, *[(sender, reads[service]) for sender, service in sent[start : start + 6]])
-    town.wait(0.06, step=0.001)
-    answered = [(reply.route[0].decode(), read_reply(reply.body)[0]) for reply in town.replies]
+        send(chat_server, *[(sender, reads[service]) for sender, service in sent[start : start + 6]])
+    chat_server.wait(0.06, step=0.001)
+    answered = [(reply.route[0].decode(), read_reply(reply.body)[0]) for reply in chat_server.replies]
     by_sender = itemgetter(0)
     assert sorted(answered, key=by_sender) == sorted(sent, key=by_sender)
 
 
-def test_read_that_has_waited_too_long_is_refused_without_being_computed(town):
-    send(town, *[(f"reader{number % 3}", HISTORY) for number in range(10)])
-    replies(town)
-    spent = town.node.requests.read_queue.seconds_spent
-    town.turn(read_queue.WAIT_SECONDS_MAX)
-    assert [data["code"] for _sender, data in replies(town)] == ["overloaded"] * 9
-    assert town.node.requests.read_queue.seconds_spent == spent
-    assert town.ask(HISTORY)["status"] == "OK"
+def test_read_that_has_waited_too_long_is_refused_without_being_computed(chat_server):
+    send(chat_server, *[(f"reader{number % 3}", HISTORY) for number in range(10)])
+    replies(chat_server)
+    spent = chat_server.node.requests.read_queue.seconds_spent
+    chat_server.turn(read_queue.WAIT_SECONDS_MAX)
+    assert [data["code"] for _sender, data in replies(chat_server)] == ["overloaded"] * 9
+    assert chat_server.node.requests.read_queue.seconds_spent == spent
+    assert chat_server.ask(HISTORY)["status"] == "OK"
 
 
-def test_read_without_time_left_is_refused(town):
-    town.work(-1, HISTORY, left_ms=0)
-    assert [answer.code for answer in town.answers()] == ["overloaded"]
+def test_read_without_time_left_is_refused(chat_server):
+    chat_server.work(-1, HISTORY, left_ms=0)
+    assert [answer.code for answer in chat_server.answers()] == ["overloaded"]
 
 
-def test_cached_message_that_is_hidden_while_a_read_waits_is_not_shown(town):
-    send(town, *[("reader", HISTORY)] * 5)
-    send(town, ("teacher", request("moderate", action="hide", user="ana")))
-    replies(town)
-    _sender, page = replies(town, turns=5)[-1]
+def test_cached_message_that_is_hidden_while_a_read_waits_is_not_shown(chat_server):
+    send(chat_server, *[("reader", HISTORY)] * 5)
+    send(chat_server, ("teacher", request("moderate", action="hide", user="ana")))
+    replies(chat_server)
+    _sender, page = replies(chat_server, turns=5)[-1]
     assert {message.get("rule") for message in page["messages"]} == {"message_hidden"}
 
 
-def test_queued_read_is_refused_if_the_name_becomes_protected(town):
-    send(town, *[("lab/spy", HISTORY)] * 5, ("lab/spy", request("history", user="bia")))
-    send(town, ("phone/bia", request("protect", user="bia", name_code=new_code())))
-    _sender, reply = replies(town, turns=6)[-1]
+def test_queued_read_is_refused_if_the_name_becomes_protected(chat_server):
+    send(chat_server, *[("lab/spy", HISTORY)] * 5, ("lab/spy", request("history", user="bia")))
+    send(chat_server, ("phone/bia", request("protect", user="bia", name_code=new_code())))
+    _sender, reply = replies(chat_server, turns=6)[-1]
     assert reply["rule"] == "name_protected"
 
 
-def test_reads_wait_a_limited_time_for_a_busy_role_in_the_same_process(town):
-    town.node.requests.read_queue.is_cpu_contended = True
-    send(town, ("reader", HISTORY))
-    assert served(town, turns=3) == []
-    town.wait(0.15)
-    assert served(town) == ["reader"]
+def test_reads_wait_a_limited_time_for_a_busy_role_in_the_same_process(chat_server):
+    chat_server.node.requests.read_queue.is_cpu_contended = True
+    send(chat_server, ("reader", HISTORY))
+    assert served(chat_server, turns=3) == []
+    chat_server.wait(0.15)
+    assert served(chat_server) == ["reader"]
 
 
 def test_linearizable_reads_share_a_confirmation_only_within_one_turn():

@@ -25,7 +25,7 @@ def b():
 @pytest.fixture
 def follower():
     server = Server("b", VOTERS)
-    server.hear(append("c"))
+    server.receive(append("c"))
     return server
 
 
@@ -47,7 +47,7 @@ def result(name, number, code, index=0):
 
 
 def forwarded(server):
-    return [(to, message.number, message.key) for to, message in server.said(Forward)]
+    return [(to, message.number, message.key) for to, message in server.take_sent(Forward)]
 
 
 def addressed(server):
@@ -56,7 +56,7 @@ def addressed(server):
 
 def test_follower_forwards_a_request_with_its_remaining_time(follower):
     follower.work(1, LOGIN, key(1), left_ms=3000)
-    ((to, message),) = follower.said(Forward)
+    ((to, message),) = follower.take_sent(Forward)
     assert (to, message.key, message.left_ms, message.incoming) == ("c", key(1), 3000, read(LOGIN))
 
 
@@ -64,7 +64,7 @@ def test_follower_forwards_a_request_with_its_remaining_time(follower):
 def test_final_result_is_returned_to_the_client(follower, code):
     follower.work(5, LOGIN, key(1))
     ((_, number, _),) = forwarded(follower)
-    follower.hear(result("c", number, code, 9))
+    follower.receive(result("c", number, code, 9))
     (answer,) = follower.answers()
     assert (answer.number, answer.code, answer.place) == (5, code, 9)
 
@@ -72,7 +72,7 @@ def test_final_result_is_returned_to_the_client(follower, code):
 def test_result_from_a_server_other_than_the_coordinator_is_ignored(follower):
     follower.work(5, LOGIN, key(1))
     ((_, number, _),) = forwarded(follower)
-    follower.hear(result("a", number, "ok", 9))
+    follower.receive(result("a", number, "ok", 9))
     assert follower.answers() == []
 
 
@@ -87,7 +87,7 @@ def test_outcome_of_a_write_forwarded_to_a_dead_coordinator_is_unknown(follower)
 def test_write_keeps_its_key_when_it_is_forwarded_to_a_new_coordinator(follower):
     follower.work(1, LOGIN, key(1))
     forwarded(follower)
-    follower.hear(append("a", counter=2))
+    follower.receive(append("a", counter=2))
     assert addressed(follower) == [("a", key(1))]
 
 
@@ -95,15 +95,15 @@ def test_write_is_forwarded_again_when_the_same_server_is_coordinator_in_a_newer
     """The server may have been killed meanwhile, and not know the first request."""
     follower.work(1, LOGIN, key(1))
     forwarded(follower)
-    follower.hear(append("c", counter=2))
-    ((to, message),) = follower.said(Forward)
+    follower.receive(append("c", counter=2))
+    ((to, message),) = follower.take_sent(Forward)
     assert (to, message.key, message.epoch) == ("c", key(1), epoch(2, "c"))
 
 
 def test_outcome_of_a_write_is_unknown_if_a_forwarded_copy_was_never_answered(follower):
     """§7: the failure is definite only if every FORWARD returned a definite RESULT."""
     follower.work(1, LOGIN, key(1), left_ms=1000)
-    follower.hear(append("a", counter=2))
+    follower.receive(append("a", counter=2))
     follower.node.on_disconnected("r-a", follower.time.now)
     follower.wait(1.1)
     assert codes(follower) == [(1, "unknown")]
@@ -113,23 +113,25 @@ def test_write_without_a_broker_key_is_forwarded_only_once(follower):
     """Without a key a second copy could take effect twice."""
     follower.ask(LOGIN)
     assert [to for to, _, _ in forwarded(follower)] == ["c"]
-    follower.hear(append("a", counter=2))
+    follower.receive(append("a", counter=2))
     assert forwarded(follower) == []
     assert len(follower.replies) == 1
 
 
 def test_forwarded_request_is_not_forwarded_again(follower):
     """A FORWARD that reaches a follower is definitely not logged by it."""
-    follower.hear(from_peer("a", Forward(epoch=epoch(1, "b"), number=4, key=key(1), incoming=read(LOGIN), left_ms=900)))
-    ((to, message),) = follower.said(ForwardReply)
+    follower.receive(
+        from_peer("a", Forward(epoch=epoch(1, "b"), number=4, key=key(1), incoming=read(LOGIN), left_ms=900))
+    )
+    ((to, message),) = follower.take_sent(ForwardReply)
     assert (to, message.number, message.code) == ("a", 4, "no_coordinator")
     assert forwarded(follower) == []
 
 
 def test_coordinator_answers_a_forwarded_request_with_the_reply_for_the_client(b):
-    b.hear(from_peer("a", Forward(epoch=epoch(1, "b"), number=4, key=key(1), incoming=read(LOGIN), left_ms=900)))
+    b.receive(from_peer("a", Forward(epoch=epoch(1, "b"), number=4, key=key(1), incoming=read(LOGIN), left_ms=900)))
     acknowledge(b, "a")
-    ((to, message),) = b.said(ForwardReply)
+    ((to, message),) = b.take_sent(ForwardReply)
     assert (to, message.number, message.code, message.index) == ("a", 4, "ok", 3)
     assert b"sucesso" in message.body
 
@@ -138,26 +140,26 @@ def test_request_forwarded_to_an_earlier_run_of_the_coordinator_is_ignored(b):
     """That run may have definitely refused it before the network delivered it a second time."""
     b.start()
     establish(b, "a")
-    b.said(ForwardReply)
+    b.take_sent(ForwardReply)
     last = b.node.log.last
-    b.hear(from_peer("a", Forward(epoch=epoch(1, "b"), number=4, key=key(1), incoming=read(LOGIN), left_ms=900)))
-    assert (b.node.log.last, b.said(ForwardReply)) == (last, [])
+    b.receive(from_peer("a", Forward(epoch=epoch(1, "b"), number=4, key=key(1), incoming=read(LOGIN), left_ms=900)))
+    assert (b.node.log.last, b.take_sent(ForwardReply)) == (last, [])
 
 
 def test_repeated_result_is_ignored(follower):
     follower.work(1, LOGIN, key(1))
     ((_, number, _),) = forwarded(follower)
-    follower.hear(result("c", number, "ok", 9), result("c", number, "ok", 9))
+    follower.receive(result("c", number, "ok", 9), result("c", number, "ok", 9))
     follower.wait(5.0)
     assert len(follower.answers()) == 1
-    assert follower.said(AppendAccepted)
-    assert follower.said(PreVoteReply) == []
+    assert follower.take_sent(AppendAccepted)
+    assert follower.take_sent(PreVoteReply) == []
 
 
 def test_write_that_its_only_coordinator_has_refused_fails_definitely(follower):
     follower.work(1, LOGIN, key(1), left_ms=1000)
     ((_, number, _),) = forwarded(follower)
-    follower.hear(result("c", number, "no_coordinator"))
+    follower.receive(result("c", number, "no_coordinator"))
     follower.wait(1.1)
     assert codes(follower) == [(1, "no_coordinator")]
 
@@ -166,6 +168,6 @@ def test_refusal_is_not_definite_while_another_copy_of_the_write_is_unanswered(f
     follower.work(1, LOGIN, key(1), left_ms=1000)
     follower.work(1, LOGIN, key(1), left_ms=1000)
     _unanswered, (_, number, _) = forwarded(follower)
-    follower.hear(result("c", number, "no_coordinator"))
+    follower.receive(result("c", number, "no_coordinator"))
     follower.wait(1.1)
     assert codes(follower) == [(1, "unknown"), (1, "unknown")]

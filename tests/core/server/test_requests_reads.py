@@ -19,14 +19,14 @@ def ask(level="session", min_index=0):
 def b():
     server = Server("b", VOTERS)
     establish(server, "a")
-    server.said(Append)
+    server.take_sent(Append)
     return server
 
 
 @pytest.fixture
 def follower():
     server = Server("b", VOTERS)
-    server.hear(append(5, 3))
+    server.receive(append(5, 3))
     return server
 
 
@@ -41,8 +41,8 @@ def codes(server):
 
 
 def ack_newest(server, name):
-    newest = dict(server.said(Append))[name]
-    server.hear(from_peer(name, AppendAccepted(epoch=newest.epoch, match=newest.prev.index, seq=newest.seq)))
+    newest = dict(server.take_sent(Append))[name]
+    server.receive(from_peer(name, AppendAccepted(epoch=newest.epoch, match=newest.prev.index, seq=newest.seq)))
 
 
 # Session.
@@ -57,7 +57,7 @@ def test_session_read_waits_until_the_server_has_applied_the_required_entries(fo
     """§8: a client reads its own writes, and never a state older than one it has already seen."""
     follower.work(-1, ask(), min_index=5)
     assert follower.answers() == []
-    follower.hear(append(5, 5, seq=2))
+    follower.receive(append(5, 5, seq=2))
     assert codes(follower) == [(-1, "ok", 5)]
 
 
@@ -76,21 +76,21 @@ def test_follower_forwards_a_read_after_a_message_that_it_has_not_applied():
     bodies = [Command("open", RequestKey(0, 0, 0), ""), *commands]
     batch = make_batch(1, epoch(1, "c"), [entry(body) for body in bodies], 0)
     server = Server("b", VOTERS)
-    server.hear(msgspec.structs.replace(append(1, len(bodies)), batches=(batch,)))
+    server.receive(msgspec.structs.replace(append(1, len(bodies)), batches=(batch,)))
     server.work(-1, request("history", channel="geral", after=0))
     assert [len(answer.data["messages"]) for answer in server.answers()] == [1]
     server.work(-2, request("history", channel="geral", after=2))
     assert server.answers() == []
-    assert [to for to, _message in server.said(Forward)] == ["c"]
+    assert [to for to, _message in server.take_sent(Forward)] == ["c"]
 
 
 def test_lagging_follower_forwards_a_read_to_the_coordinator(follower):
     """§8: waits at most 500 ms, then forwards."""
     follower.work(-1, ask(), min_index=5)
     follower.wait(DEFAULTS.read_wait + 0.1)
-    ((to, message),) = follower.said(Forward)
+    ((to, message),) = follower.take_sent(Forward)
     assert (to, message.min_index, message.key) == ("c", 5, None)
-    follower.hear(from_peer("c", ForwardReply(number=message.number, code="ok", index=5, body=b"\x80")))
+    follower.receive(from_peer("c", ForwardReply(number=message.number, code="ok", index=5, body=b"\x80")))
     assert codes(follower) == [(-1, "ok", 5)]
 
 
@@ -138,10 +138,10 @@ def test_linearizable_read_waits_for_new_answers_from_a_majority(b):
 def test_answer_to_an_older_append_does_not_confirm_a_linearizable_read(b):
     """§8: ACKs to APPENDs sent after the read arrived (seq)."""
     b.turn(DEFAULTS.heartbeat)
-    before = dict(b.said(Append))
+    before = dict(b.take_sent(Append))
     b.work(-1, ask("linear"))
     for name, sent in before.items():
-        b.hear(from_peer(name, AppendAccepted(epoch=sent.epoch, match=1, seq=sent.seq)))
+        b.receive(from_peer(name, AppendAccepted(epoch=sent.epoch, match=1, seq=sent.seq)))
     assert b.answers() == []
 
 
@@ -150,11 +150,11 @@ def test_only_a_confirmed_coordinator_refuses_a_write_for_a_closed_class(b, is_d
     """Its successor may have opened the class, and stored an earlier attempt of the write."""
     b.ask(request("moderate", action="close"))
     acknowledge(b, "a")
-    b.said(Append)
+    b.take_sent(Append)
     b.work(1, request("channel", channel="x", id="mine"), RequestKey(1, 1, 1), source="192.168.0.23")
     assert b.answers() == []
     if is_deposed:
-        b.hear(from_peer("a", StaleEpoch(promised=epoch(9, "c"))))
+        b.receive(from_peer("a", StaleEpoch(promised=epoch(9, "c"))))
     else:
         ack_newest(b, "a")
     assert [answer.code for answer in b.answers()] == ([] if is_deposed else ["bad_request"])
@@ -162,13 +162,13 @@ def test_only_a_confirmed_coordinator_refuses_a_write_for_a_closed_class(b, is_d
 
 def test_linearizable_read_immediately_sends_heartbeats(b):
     b.work(-1, ask("linear"))
-    assert [to for to, _ in b.said(Append)] == ["a", "c"]
+    assert [to for to, _ in b.take_sent(Append)] == ["a", "c"]
 
 
 def test_linearizable_read_at_a_deposed_coordinator_fails(b):
     """Scenario S6: a linearizable read on the old side never succeeds."""
     b.work(-1, ask("linear"))
-    b.hear(from_peer("a", StaleEpoch(promised=epoch(9, "c"))))
+    b.receive(from_peer("a", StaleEpoch(promised=epoch(9, "c"))))
     assert codes(b) == [(-1, "no_coordinator", 0)]
 
 
@@ -180,25 +180,25 @@ def test_linearizable_read_at_an_isolated_coordinator_fails_after_the_quorum_tim
 
 def test_linearizable_read_waits_until_the_noop_is_committed():
     """§8 and thesis §6.4, step 1."""
-    from tests.support.machines import promise, stand
+    from tests.support.machines import become_candidate, promise
 
     server = Server("b", VOTERS)
-    stand(server, "a")
-    server.hear(promise(server, "a"))
+    become_candidate(server, "a")
+    server.receive(promise(server, "a"))
     server.work(-1, ask("linear"))
     assert all(code != "ok" for _, code, _ in codes(server))
 
 
 def test_follower_forwards_a_linearizable_read(follower):
     follower.work(-1, ask("linear"))
-    assert [to for to, _ in follower.said(Forward)] == ["c"]
+    assert [to for to, _ in follower.take_sent(Forward)] == ["c"]
     assert follower.answers() == []
 
 
 def test_follower_forwards_a_read_that_did_not_arrive_through_our_broker(follower):
     """§8: nobody knows what this client was shown before, and a follower may lag behind its last write."""
     assert follower.ask(ask()) == {}
-    ((to, forward),) = follower.said(Forward)
+    ((to, forward),) = follower.take_sent(Forward)
     assert (to, forward.incoming.level) == ("c", "linear")
 
 
@@ -212,7 +212,7 @@ def test_linearizable_read_reflects_every_write_acknowledged_before_it_began(b):
     acknowledge(b, "a")
     index = b.node.replica.commit_index
     b.answers()
-    b.said(Append)
+    b.take_sent(Append)
     b.work(-1, ask("linear"))
     ack_newest(b, "a")
     assert codes(b) == [(-1, "ok", index)]

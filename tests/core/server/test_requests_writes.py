@@ -49,7 +49,7 @@ def codes(server):
 
 
 def forwarded(server):
-    return [(to, message.key) for to, message in server.said(Forward)]
+    return [(to, message.key) for to, message in server.take_sent(Forward)]
 
 
 # At the coordinator.
@@ -69,9 +69,9 @@ def test_registration_of_a_broker_is_logged_again_if_it_was_lost():
     assert server.node.log.last.index == 4
     batch = make_batch(2, epoch(2, "c"), [entry(Noop(), lamport=9)], server.node.log.chain_at(1))
     other = Append(epoch=epoch(2, "c"), prev=position(1, 1, "b"), batches=(batch,), commit=2, published=0, seq=1)
-    server.hear(from_peer("c", other))
-    server.hear(from_peer("c", TimeoutNow(epoch=epoch(2, "c"))))
-    server.hear(promise(server, "a"))
+    server.receive(from_peer("c", other))
+    server.receive(from_peer("c", TimeoutNow(epoch=epoch(2, "c"))))
+    server.receive(promise(server, "a"))
     acknowledge(server, "a")
     server.from_broker(RegisterSession(nonce="x.1"))
     acknowledge(server, "a")
@@ -126,17 +126,17 @@ def test_coordinator_without_a_majority_replies_no_quorum_and_logs_nothing(b):
 def test_outcome_of_a_logged_write_is_unknown_if_the_coordinator_steps_down(b):
     """Scenario S6: never success and never a definite failure."""
     b.work(1, LOGIN, key(1))
-    b.hear(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
+    b.receive(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
     assert codes(b) == [(1, "unknown")]
 
 
 def test_write_at_the_start_of_an_epoch_waits_for_the_noop():
     """P5: client commands may be queued behind the noop."""
-    from tests.support.machines import promise, stand
+    from tests.support.machines import become_candidate, promise
 
     server = Server("b", VOTERS)
-    stand(server, "a")
-    server.hear(promise(server, "a"))
+    become_candidate(server, "a")
+    server.receive(promise(server, "a"))
     server.work(1, LOGIN, key(1))
     assert server.plays(Role.ESTABLISHING)
     assert len(server.entries()) == 2
@@ -186,14 +186,14 @@ def test_write_that_waits_for_a_coordinator_is_refused_before_its_time_limit():
     assert server.answers() == []
     server.wait(0.2)
     assert codes(server) == [(1, "no_coordinator")]
-    server.hear(append("c"))
+    server.receive(append("c"))
     assert forwarded(server) == []
 
 
 def test_waiting_write_is_forwarded_to_a_new_coordinator():
     server = Server("b", VOTERS)
     server.work(1, LOGIN, key(1))
-    server.hear(append("c"))
+    server.receive(append("c"))
     assert forwarded(server) == [("c", key(1))]
 
 
@@ -233,9 +233,9 @@ def test_server_refuses_writes_until_its_hello_is_accepted():
 def test_write_waits_for_an_election_if_the_server_recently_had_a_coordinator():
     server = Server("b", "abcde", rank=2, greeted=False)
     server.wait(0.9 * DEFAULTS.suspect_high)
-    nonce = server.said(Hello)[0][1].nonce
-    server.hear(from_peer("c", HelloReply(nonce=nonce, accepted=True, promised=epoch(0), match=0)))
-    server.hear(append("c"))
+    nonce = server.take_sent(Hello)[0][1].nonce
+    server.receive(from_peer("c", HelloReply(nonce=nonce, accepted=True, promised=epoch(0), match=0)))
+    server.receive(append("c"))
     server.node.on_disconnected("r-c", server.time.now)
     server.wait(1.8 * DEFAULTS.suspect_high)
     server.work(1, LOGIN, key(1))
@@ -247,8 +247,8 @@ def test_write_waits_for_an_election_if_the_server_recently_had_a_coordinator():
 def test_write_waits_for_an_election_if_a_majority_has_accepted_the_servers_hello():
     server = Server("b", VOTERS, rank=2, greeted=False)
     server.wait(3 * DEFAULTS.suspect_high)
-    life = server.said(Hello)[-1][1].nonce
-    server.hear(from_peer("a", HelloReply(nonce=life, accepted=True, promised=epoch(0), match=0)))
+    life = server.take_sent(Hello)[-1][1].nonce
+    server.receive(from_peer("a", HelloReply(nonce=life, accepted=True, promised=epoch(0), match=0)))
     server.work(1, LOGIN, key(1))
     assert server.answers() == []
 
@@ -281,30 +281,30 @@ def test_forwarded_request_that_arrives_twice_is_handled_once(b):
         "c", Forward(epoch=epoch(1, "b"), number=7, key=key(1), incoming=read(LOGIN), left_ms=4000, min_index=0)
     )
     for _ in range(2):
-        b.hear(forward)
+        b.receive(forward)
     assert proposed(b) == [key(1)]
 
 
 def test_only_one_write_has_an_unknown_outcome_if_the_broker_key_was_removed(b):
     """Only the keys of the latest brokers are kept."""
 
-    def told():
+    def login_reply():
         b.replies.clear()
         b.ask(LOGIN)
         acknowledge(b, "a")
         (reply,) = b.replies
         return read_reply(reply.body)[1].get("code", "ok")
 
-    assert told() == "ok"
+    assert login_reply() == "ok"
     for life in range(SESSIONS_MAX + 1):
         b.from_broker(RegisterSession(nonce=f"y.{life}"))
         acknowledge(b, "a")
-    assert [told(), told()] == ["unknown", "ok"]
+    assert [login_reply(), login_reply()] == ["unknown", "ok"]
 
 
 def test_write_that_expires_when_its_coordinator_steps_down_gets_exactly_one_answer(b):
     b.node.on_backend(b.frame(WorkItem(1, key(1), 0, 0, read(LOGIN))), b.time.now)
-    b.hear(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
+    b.receive(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
     assert codes(b) == [(1, "unknown")]
 
 
@@ -312,7 +312,7 @@ def test_write_sent_to_an_isolated_follower_is_refused():
     """It must not be forwarded to a coordinator that does not answer: its outcome would be unknown."""
     server = Server("b", VOTERS, rank=2)
     server.turn()
-    server.hear(append("a"))
+    server.receive(append("a"))
     server.wait(6)
     server.answers()
     server.work(1, LOGIN, key(1))
@@ -323,11 +323,11 @@ def test_write_sent_to_an_isolated_follower_is_refused():
 def test_write_forwarded_to_a_coordinator_that_stops_answering_goes_to_the_next_coordinator():
     server = Server("b", VOTERS, rank=2)
     server.turn()
-    server.hear(append("a"))
+    server.receive(append("a"))
     server.work(1, LOGIN, key(1))
     assert forwarded(server) == [("a", key(1))]
     server.wait(2.5)
-    server.hear(append("c", counter=2))
+    server.receive(append("c", counter=2))
     assert forwarded(server) == [("c", key(1))]
 
 

@@ -43,7 +43,7 @@ class Pair:
     def step(self):
         for source, target in ((self.a, self.b), (self.b, self.a)):
             letters, source.letters = source.letters, []
-            target.hear(*filter(None, (self.alter(letter.message) for letter in letters)))
+            target.receive(*filter(None, (self.alter(letter.message) for letter in letters)))
         self.a.time.now += 0.02
         self.events += [event for event in self.b.events if isinstance(event, SnapshotChanged)]
         self.b.events.clear()
@@ -185,9 +185,9 @@ def test_sender_drops_a_receiver_that_cannot_keep_up(monkeypatch):
 def test_sender_serves_a_limited_number_of_servers():
     sender = Pair().a
     names = [f"n{number}" for number in range(snapshot_sender.TRANSFERS_MAX + 1)]
-    sender.hear(*(from_peer(name, SnapshotRequest(transfer=(1, 1), number=0)) for name in names))
-    assert [name for name, _part in sender.said(SnapshotPart)] == names[:-1]
-    assert [name for name, _refusal in sender.said(SnapshotRefused)] == names[-1:]
+    sender.receive(*(from_peer(name, SnapshotRequest(transfer=(1, 1), number=0)) for name in names))
+    assert [name for name, _part in sender.take_sent(SnapshotPart)] == names[:-1]
+    assert [name for name, _refusal in sender.take_sent(SnapshotRefused)] == names[-1:]
 
 
 @pytest.mark.parametrize(
@@ -207,8 +207,8 @@ def test_page_that_does_not_fit_our_tables_is_not_stored(page):
 def test_late_messages_about_a_transfer_that_has_ended_are_ignored():
     pair = Pair()
     pair.finish()
-    pair.b.hear(from_peer("a", SnapshotSent(transfer=(1, 1), number=0, losses=0)))
-    pair.b.hear(from_peer("a", SnapshotRefused(transfer=(1, 1))))
+    pair.b.receive(from_peer("a", SnapshotSent(transfer=(1, 1), number=0, losses=0)))
+    pair.b.receive(from_peer("a", SnapshotRefused(transfer=(1, 1))))
     pair.finish()
     assert pair.steps == ["begun", "installed"]
 
@@ -217,9 +217,9 @@ def test_late_messages_about_a_transfer_that_has_ended_are_ignored():
 def test_sender_does_not_answer_a_late_request(transfer, number):
     sender = Pair().a
     for part in (0, 1):
-        sender.hear(from_peer("b", SnapshotRequest(transfer=(1, 2), number=part)))
+        sender.receive(from_peer("b", SnapshotRequest(transfer=(1, 2), number=part)))
     sender.letters.clear()
-    sender.hear(from_peer("b", SnapshotRequest(transfer=transfer, number=number)))
+    sender.receive(from_peer("b", SnapshotRequest(transfer=transfer, number=number)))
     assert sender.letters == []
 
 

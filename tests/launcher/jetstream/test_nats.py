@@ -19,7 +19,7 @@ from coreto.launcher.offline.locked_folder import OfflineFolder
 from coreto.launcher.offline.move_log import move_to_disk, move_to_stream
 from coreto.launcher.supervision.runner import StartError
 from coreto.net.sockets import make_context
-from tests.faults.village import CrashableCluster
+from tests.faults.crashable_cluster import CrashableCluster
 from tests.support.nats import RECOVERY_SECONDS, wait_replicated
 from tests.support.plain import PlainClient
 from tests.support.ports import free_port
@@ -142,18 +142,20 @@ def test_moving_the_log_to_a_nats_stream_and_back_keeps_every_message(tmp_path):
 @pytest.mark.release("starts 19 servers at once, which stalls other tests on two cores")
 def test_nineteen_new_servers_read_the_whole_log_from_the_stream(tmp_path):
     context, said = make_context(), [str(number) for number in range(100)]
-    with CrashableCluster(tmp_path, context, 1, OWN) as village:
-        with Client(village.broker, context=context) as client:
+    with CrashableCluster(tmp_path, context, 1, OWN) as process_cluster:
+        with Client(process_cluster.broker, context=context) as client:
             client.login("ana")
             client.create_channel("geral")
             for text in said:
                 client.publish("ana", "geral", text)
         for number in range(2, 21):
-            village.add_server(f"s{number}")
-            village.start(f"s{number}")
-        wait_until(lambda: all(map(village.listens, village.addresses)), "all servers listen", START_SECONDS)
-        wait_applied(village.addresses.values(), START_SECONDS)
-        for address in village.addresses.values():
+            process_cluster.add_server(f"s{number}")
+            process_cluster.start(f"s{number}")
+        wait_until(
+            lambda: all(map(process_cluster.listens, process_cluster.addresses)), "all servers listen", START_SECONDS
+        )
+        wait_applied(process_cluster.addresses.values(), START_SECONDS)
+        for address in process_cluster.addresses.values():
             with PlainClient(context, address) as client:
                 found = client.write("history", channel="geral", after=0, limit=200)["messages"]
             assert [row["message"] for row in found] == said

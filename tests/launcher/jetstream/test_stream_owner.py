@@ -109,14 +109,14 @@ def test_stream_with_an_unreadable_owner_is_claimed(machines, live, value):
 
 
 @with_nats
-def test_copy_of_a_live_cluster_is_refused_with_advice_on_separating_it(tmp_path, live, copy, call):
+def test_copy_of_a_live_cluster_is_refused_with_advice_on_separating_it(tmp_path, live, copy, run_cli):
     with Nats(tmp_path) as nats:
         with chat(live, nats.url, servers=1) as one:
             one.write("real")
         shutil.copytree(live, copy)
         with chat(live, servers=1) as one:
             (command,) = advised(refusal(copy, servers=1), "would write into the same chat")
-            follow(call, command)
+            follow(run_cli, command)
             with chat(copy, servers=1) as trial:
                 trial.write("trial")
                 assert trial.history() == ["real", "trial"]
@@ -128,7 +128,7 @@ def test_copy_of_a_live_cluster_is_refused_with_advice_on_separating_it(tmp_path
 @pytest.mark.nightly("CI follows the advice for a copy on the same machine")
 @pytest.mark.parametrize("is_stream_lost", [False, True])
 def test_documented_restore_on_another_machine_keeps_every_message_that_is_left(
-    tmp_path, live, copy, call, monkeypatch, is_stream_lost
+    tmp_path, live, copy, run_cli, monkeypatch, is_stream_lost
 ):
     with Nats(tmp_path) as nats:
         with chat(live, nats.url) as one:
@@ -143,8 +143,8 @@ def test_documented_restore_on_another_machine_keeps_every_message_that_is_left(
         if is_stream_lost:
             nats.operate(lambda jetstream, config: jetstream.delete_stream(config.name))
         (tmp_path / "addresses.txt").write_text(nats.url)
-        follow(call, to_disk)
-        follow(call, ["move-log", "--to", tmp_path / "addresses.txt", "--data", copy])
+        follow(run_cli, to_disk)
+        follow(run_cli, ["move-log", "--to", tmp_path / "addresses.txt", "--data", copy])
         shutil.copytree(copy, tmp_path / "second copy")
         assert "would write into the same chat" in refusal(tmp_path / "second copy")
         with chat(copy) as restored:

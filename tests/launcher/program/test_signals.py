@@ -43,13 +43,13 @@ def test_program_that_ignores_sighup_survives_its_terminal_closing():
     assert finished.stdout == "lives\n"
 
 
-def test_embedded_command_does_not_change_the_hosts_handlers_or_streams(call, tmp_path):
+def test_embedded_command_does_not_change_the_hosts_handlers_or_streams(run_cli, tmp_path):
     def state():
         handlers = [signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)]
         return handlers, threading.excepthook, sys.unraisablehook, sys.stdin, sys.stdout, sys.stderr
 
     before = state()
-    assert call("chat", "--script", tmp_path / "missing").returncode == 1
+    assert run_cli("chat", "--script", tmp_path / "missing").returncode == 1
     assert state() == before
 
 

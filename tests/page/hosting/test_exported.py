@@ -14,6 +14,16 @@ from tests.support.lenses import CHAT_SCRIPT, PHONE, PROJECTOR, exported, go_to_
 
 pytestmark = pytest.mark.timeout(300)
 LENS_KEYS = "odects"
+STEPPED_TAB_KEYS = "ec"
+"""Election and Clocks show an algorithm one step at a time."""
+
+
+def open_tab(page, key):
+    """Open a tab by its key, and advance four steps if it has steps."""
+    press(page, key)
+    if key in STEPPED_TAB_KEYS:
+        for _ in range(4):
+            press(page, " ")
 
 
 @pytest.fixture(scope="module")
@@ -92,7 +102,7 @@ def test_nine_server_layout_cuts_off_no_text_on_a_projector_or_phone(browser, tm
         for viewport, key in product((PROJECTOR, PHONE), "odec"):
             page.set_viewport_size(viewport)
             go_to_end(page)
-            press(page, key, *" " * 4 * (key in "ec"))
+            open_tab(page, key)
             check_readable(page, key)
 
 
@@ -105,7 +115,7 @@ def test_every_tab_is_accessible(browser, tmp_path, journal, viewport, colours, 
     with tab(browser, exported(journal, tmp_path), viewport=viewport, color_scheme=colours, locale=locale) as page:
         for key in LENS_KEYS:
             go_to_end(page)
-            press(page, key, *" " * 4 * (key in "ec"))
+            open_tab(page, key)
             assert serious_accessibility_problems(page) == [], key
 
 
@@ -115,7 +125,7 @@ def test_every_tab_is_readable_when_the_page_scrolls(browser, tmp_path, journal,
     with tab(browser, exported(journal, tmp_path), viewport=viewport, locale="pt-BR") as page:
         for key in LENS_KEYS:
             go_to_end(page)
-            press(page, key, *" " * 4 * (key in "ec"))
+            open_tab(page, key)
             assert smallest_letters(page) > 17.9, key
             check_readable(page, key)
             assert page.evaluate("document.documentElement.scrollWidth") <= viewport["width"], key

@@ -235,10 +235,10 @@ def test_roles_in_an_action_resolve_to_server_names(line, typed):
     assert vacant_roles(card, DEFAULT_SERVERS_BY_ROLE) == []
 
 
-def test_learn_refuses_a_server_that_the_cluster_lacks_and_lists_the_notes(tmp_path, call):
+def test_learn_refuses_a_server_that_the_cluster_lacks_and_lists_the_notes(tmp_path, run_cli):
     (file := tmp_path / "aula.md").write_text(PLAN, "utf-8")
-    assert "line 23: Qualquer outro" in call("learn", file, "--data", tmp_path, "--lang", "en").stdout
+    assert "line 23: Qualquer outro" in run_cli("learn", file, "--data", tmp_path, "--lang", "en").stdout
     file.write_text(PLAN.replace("/kill {follower}", "/kill s4"), "utf-8")
-    finished = call("learn", file, "--data", tmp_path, "--lang", "en")
+    finished = run_cli("learn", file, "--data", tmp_path, "--lang", "en")
     assert finished.returncode == 2
     assert "aula.md, line 12: the cluster has no s4" in finished.stderr

@@ -46,14 +46,14 @@ def read_a_bot(page):
 
 
 @pytest.fixture
-def findings_card(browser, call, tmp_path):
+def findings_card(browser, run_cli, tmp_path):
     """Returns the summary of a capture, and the card with the findings on its page."""
     pages, troubles = [], []
 
     def show(wire):
         capture, exported = tmp_path / "run.pcap", tmp_path / "run.html"
         capture.write_bytes(pcap(wire.packets))
-        call("export", "page", str(capture), "--output", str(exported))
+        run_cli("export", "page", str(capture), "--output", str(exported))
         pages.append(opened(browser, exported.as_uri(), troubles))
         button(pages[-1], "Overview").click()
         return read_capture(capture).summary(), pages[-1].locator(".tap-findings")

@@ -70,9 +70,9 @@ def test_every_built_in_scenario_can_be_read():
 def test_error_in_a_scenario_is_reported_with_line_and_key(old, new, key, word):
     assert GOOD.count(old) == 1
     text = GOOD.replace(old, new)
-    [(line, told, what)] = problems(text)
-    assert told == key
-    assert word in what
+    [(line, reported_key, message)] = problems(text)
+    assert reported_key == key
+    assert word in message
     assert (
         line == line_of(text, new.split(" = ", 1)[0] if "\n" not in new else new) or new in text.splitlines()[line - 1]
     )
@@ -87,9 +87,9 @@ def test_error_in_a_scenario_is_reported_with_line_and_key(old, new, key, word):
 )
 def test_contradictory_keys_of_a_picture_are_reported_with_line_and_key(first, second, key, word):
     text = GOOD.replace('around = "coordinator"', f"{first}\n{second}")
-    [(line, told, what)] = problems(text)
-    assert (line, told) == (line_of(text, second), key)
-    assert word in what
+    [(line, reported_key, message)] = problems(text)
+    assert (line, reported_key) == (line_of(text, second), key)
+    assert word in message
 
 
 def test_all_errors_of_a_scenario_are_reported_in_order():
@@ -119,16 +119,16 @@ def test_scenario_in_one_language_is_shown_to_readers_of_both(written):
 
 def test_title_in_no_language_is_reported_with_line_and_key():
     text = re.sub(r"\[title\]\n.*\n.*\n", "[title]\n", GOOD)
-    [(line, key, what)] = problems(text)
+    [(line, key, message)] = problems(text)
     assert (line, key) == (line_of(text, "[title]"), "title")
-    assert "at least one language" in what
+    assert "at least one language" in message
 
 
 @pytest.mark.parametrize("part", ["[cluster]\nservers = 0\n[workload]", "[cluster]\nservers = 9999999999\n[workload]",
                                   "[workload]\nlate = 9999999999"])  # fmt: skip
 def test_huge_number_is_refused_without_iterating_up_to_it(part):
-    [(_line, _key, what)] = problems(GOOD.replace("[workload]", part))
-    assert "is not between" in what
+    [(_line, _key, message)] = problems(GOOD.replace("[workload]", part))
+    assert "is not between" in message
 
 
 def test_scenario_asks_as_many_questions_in_portuguese_as_in_english():
@@ -158,9 +158,9 @@ def test_error_for_an_unknown_cluster_setting_suggests_a_similar_name():
 @pytest.mark.parametrize(("broken", "word"), [("stored", "cannot expect"), ("wall_clok", "wall_clock")])
 def test_expecting_a_mandatory_or_unknown_rule_to_fail_is_an_error(broken, word):
     text = f'{GOOD.partition("[[expect")[0]}\n[expect]\nbreak = ["{broken}"]\n'
-    [(_line, key, what)] = problems(text)
+    [(_line, key, message)] = problems(text)
     assert key == "expect.break[1]"
-    assert word in what
+    assert word in message
 
 
 @pytest.mark.parametrize("wanted", ["no-such-scenario", "./no-such.toml", "/", "/dev/zero"])

@@ -93,15 +93,15 @@ def start_lab(lab, start, up):
 
 
 @further_lab
-def test_damaged_or_blank_server_suggests_a_reset_that_lets_it_vote_again(lab, start_lab, start, call):
+def test_damaged_or_blank_server_suggests_a_reset_that_lets_it_vote_again(lab, start_lab, start, run_cli):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
-    refused = call("exec", "restart lab2 --blank-disk", "--data", lab.first)
+    refused = run_cli("exec", "restart lab2 --blank-disk", "--data", lab.first)
     (command,) = advised(refused.stdout + refused.stderr, "was not started here", FOLDER=lab.folder / "lab2")
     assert servers["lab2"].end() == 0
     damage(lab.folder / "lab2")
-    assert advised(call(*lab.server("lab2")).stderr, 'wipe it with `coreto reset --data "{folder}"`') == [command]
-    follow(call, command)
+    assert advised(run_cli(*lab.server("lab2")).stderr, 'wipe it with `coreto reset --data "{folder}"`') == [command]
+    follow(run_cli, command)
     start(*lab.server("lab2"))
     lab.wait_for_voter("lab2")
     wait_for_messages(lab.address("lab2"))
@@ -111,18 +111,18 @@ def test_damaged_or_blank_server_suggests_a_reset_that_lets_it_vote_again(lab, s
 @further_lab
 @pytest.mark.parametrize("loss", ["reset", "damage"])
 def test_first_machine_without_a_server_rejoins_the_cluster_instead_of_creating_a_new_one(
-    loss, lab, start_lab, up, call
+    loss, lab, start_lab, up, run_cli
 ):
     first, servers = start_lab(*NAMES)
     lab.wait_for_voter("lab2")
     assert first.end() == 0
     if loss == "reset":
-        said = follow(call, ["reset", "s1", "--data", lab.first]).stderr
+        said = follow(run_cli, ["reset", "s1", "--data", lab.first]).stderr
     else:
         damage(lab.first / "servers/s1")
-        said = call("reset", "s1", "--yes", "--data", lab.first).stderr
+        said = run_cli("reset", "s1", "--yes", "--data", lab.first).stderr
     (command,) = advised(said, "belongs to a lab, and has no usable server", HOST=ADDRESS)
-    refused = call("up", "--data", lab.first, "--listen", ADDRESS, "--base-port", lab.base_port)
+    refused = run_cli("up", "--data", lab.first, "--listen", ADDRESS, "--base-port", lab.base_port)
     assert advised(refused.stderr, "belongs to a lab, and has no usable server", HOST=ADDRESS) == [command]
     wait_for_messages(lab.address("lab2"))  # the other two have a coordinator
     again = up(command, base_port=lab.base_port)
@@ -134,7 +134,7 @@ def test_first_machine_without_a_server_rejoins_the_cluster_instead_of_creating_
 
 
 @further_lab
-def test_following_the_servers_advice_replaces_a_lost_first_machine(lab, start_lab, up, call, tmp_path):
+def test_following_the_servers_advice_replaces_a_lost_first_machine(lab, start_lab, up, run_cli, tmp_path):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
     first.kill()
@@ -144,7 +144,7 @@ def test_following_the_servers_advice_replaces_a_lost_first_machine(lab, start_l
     shown = run(*chat, "--base-port", str(lab.base_port), "--user", "bia", commands="/join geral\n/history\n")
     assert "three" in shown.stdout, shown.stderr
     take_over += ["--data", tmp_path / "new"]
-    assert "add --join CODE --teacher CODE" in call(*take_over).stderr
+    assert "add --join CODE --teacher CODE" in run_cli(*take_over).stderr
     codes = ("--join", read_key(lab.first).code, "--teacher", read_key(lab.first, TEACHER_KEY_FILE).code)
     new = up(take_over, *codes, base_port=lab.base_port)
     wait_for_messages(new.broker)
@@ -152,20 +152,20 @@ def test_following_the_servers_advice_replaces_a_lost_first_machine(lab, start_l
     wait_for_messages(up(*advised(new.errors(), "From now on, start Coreto on this"), base_port=lab.base_port).broker)
 
 
-def test_lab_without_a_majority_resumes_after_a_restart_or_a_recovery(lab, start, up, call):
+def test_lab_without_a_majority_resumes_after_a_restart_or_a_recovery(lab, start, up, run_cli):
     first = start("up", "--no-repl", "--data", lab.first)
     first.wait_said("Waiting for")
     (guide,) = advised(first.errors(), "or machines are lost")
-    assert "coreto recover --new-cluster --data FOLDER" in " ".join(follow(call, guide).stdout.split())
+    assert "coreto recover --new-cluster --data FOLDER" in " ".join(follow(run_cli, guide).stdout.split())
     recover = ["recover", "--new-cluster", "--data", lab.first]
     joined = start(*lab.server("lab2"))
     wait_for_messages(f"tcp://{ADDRESS}:{lab.base_port}")
     assert (joined.end(), first.end()) == (0, 0)
-    wait_for_messages(up(*advised(follow(call, recover).stdout, "Start it with")).broker)
+    wait_for_messages(up(*advised(follow(run_cli, recover).stdout, "Start it with")).broker)
 
 
 @further_lab
-def test_status_reports_two_reimaged_voters_and_suggests_a_working_recovery(lab, start, up, call):
+def test_status_reports_two_reimaged_voters_and_suggests_a_working_recovery(lab, start, up, run_cli):
     first = start("up", "--no-repl", "--data", lab.first)
     first.wait_said("Waiting for")
     for name in NAMES:
@@ -173,13 +173,13 @@ def test_status_reports_two_reimaged_voters_and_suggests_a_working_recovery(lab,
     servers = [start(*lab.server(name), "--join", read_key(lab.first).code) for name in NAMES]
 
     def status_with_the_cause():
-        shown = call("status", "--data", lab.first, "--host", ADDRESS, "--base-port", lab.base_port).stdout
+        shown = run_cli("status", "--data", lab.first, "--host", ADDRESS, "--base-port", lab.base_port).stdout
         return "lab2, lab3 came back without their data" in shown and " ".join(shown.split())
 
     wait_until(status_with_the_cause, "the status names the lost disks", SECONDS)
     (recover,) = advised(status_with_the_cause(), "{cause}. If a server was started", FOLDER=lab.first)
     assert [role.end() for role in (*servers, first)] == [0, 0, 0]
-    wait_for_messages(up(*advised(follow(call, recover).stdout, "Start it with")).broker)
+    wait_for_messages(up(*advised(follow(run_cli, recover).stdout, "Start it with")).broker)
 
 
 def test_server_key_is_replaced_only_by_a_valid_join_code(lab, start, start_lab):
@@ -193,36 +193,36 @@ def test_server_key_is_replaced_only_by_a_valid_join_code(lab, start, start_lab)
     wait_until(lambda: (folder / KEY_FILE).exists() and read_key(folder) == own_key, "the code is stored", SECONDS)
 
 
-def test_following_the_error_advice_starts_or_recovers_the_last_lab_server(lab, start, up, call, tmp_path):
+def test_following_the_error_advice_starts_or_recovers_the_last_lab_server(lab, start, up, run_cli, tmp_path):
     folder = lab.folder / "lab2"
-    server, recover = advised(call("up", "--data", folder).stderr, "belongs to the single server", HOST=ADDRESS)
+    server, recover = advised(run_cli("up", "--data", folder).stderr, "belongs to the single server", HOST=ADDRESS)
     alone = start(*server, *lab.flags("lab2"))
     alone.wait_said("is listening on")
     flags = ("--base-port", lab.base_port, "--join", read_key(lab.first).code, "--data", tmp_path / "new")
-    refused = call("up", "--take-over", ADDRESS, *flags)
+    refused = run_cli("up", "--take-over", ADDRESS, *flags)
     assert advised(refused.stderr, "have no coordinator. Start a majority", FOLDER=folder) == [recover]
     assert alone.end() == 0
-    wait_for_messages(up(*advised(follow(call, recover).stdout, "Start it with")).broker)
+    wait_for_messages(up(*advised(follow(run_cli, recover).stdout, "Start it with")).broker)
 
 
-def test_backup_of_a_joined_server_is_restored_and_started(lab, up, call, tmp_path):
-    follow(call, ["backup", tmp_path / "copy", "--data", lab.folder / "lab2"])
-    restored = follow(call, ["restore", tmp_path / "copy", "--new-cluster", "--data", tmp_path / "new"])
+def test_backup_of_a_joined_server_is_restored_and_started(lab, up, run_cli, tmp_path):
+    follow(run_cli, ["backup", tmp_path / "copy", "--data", lab.folder / "lab2"])
+    restored = follow(run_cli, ["restore", tmp_path / "copy", "--new-cluster", "--data", tmp_path / "new"])
     assert "stop every server of the old one" in restored.stderr
     cluster = up(*advised(restored.stdout, "Start it with"))
     wait_for_messages(cluster.broker)
     assert len(cluster.servers) == 3
 
 
-def test_new_server_joins_with_the_code_from_the_suggested_command(lab, start_lab, start, call, tmp_path):
+def test_new_server_joins_with_the_code_from_the_suggested_command(lab, start_lab, start, run_cli, tmp_path):
     first, _servers = start_lab("lab2")
     address = f"tcp://{ADDRESS}:{lab.base_port + JOINED[-1]}"
     new = ["server", "--name", "new", "--data", tmp_path / "new", "--host", ADDRESS, "--base-port", lab.base_port]
-    (command,) = advised(call(*new).stderr, "is on another machine and requires the cluster key")
+    (command,) = advised(run_cli(*new).stderr, "is on another machine and requires the cluster key")
     assert advised(first.errors(), "To run a server on another machine") == [command]
     assert advised(str(Sentence("clock_far", {"limit": 1})), "a clock can be set only") == [command]
     reference = start("reference", "--bind", f"tcp://{ADDRESS}:{free_port()}", "--data", tmp_path / "reference")
     reference.wait_said("To get the code")
     assert advised(reference.errors(), "cannot use this reference") == [command]
-    start(*new, "--bind", address, "--join", follow(call, [*command, "--data", lab.first]).stdout.strip())
+    start(*new, "--bind", address, "--join", follow(run_cli, [*command, "--data", lab.first]).stdout.strip())
     wait_for_messages(address)

@@ -61,9 +61,9 @@ def test_notice_is_short():
 
 
 @pytest.mark.parametrize("language", texts.LANGUAGES)
-def test_every_page_mentioned_in_a_message_exists(language, call):
+def test_every_page_mentioned_in_a_message_exists(language, run_cli):
     names = set(re.findall(r"`coreto guide ([a-z-]+)`", " ".join(messages_with_commands())))
     all_chapters = list(chapters(documents(), language))
     assert names >= {"lab", "operations"}
     assert [name for name in names if find_chapter(name, all_chapters) is None] == ["all"]
-    assert "operations" in call("guide", "all").stdout  # that word lists the pages
+    assert "operations" in run_cli("guide", "all").stdout  # that word lists the pages

@@ -43,8 +43,8 @@ def data(original, tmp_path):
 
 
 @pytest.fixture
-def backup(data, tmp_path, call):
-    follow(call, ["backup", tmp_path / "my backup", "--data", data])
+def backup(data, tmp_path, run_cli):
+    follow(run_cli, ["backup", tmp_path / "my backup", "--data", data])
     return tmp_path / "my backup"
 
 
@@ -64,94 +64,98 @@ def has_messages(data):
             wait_for_messages(server["address"])
 
 
-def test_command_suggested_by_each_error_starts_the_stopped_cluster(data, call, up):
-    (command,) = advised(call("exec", "servers", "--data", data).stderr, "No running cluster is using the folder")
-    assert advised(call("admin", "list", "--data", data).stderr, "No cluster is running on the folder") == [command]
-    assert advised(call("recover", "--new-cluster", "--data", data).stderr, "are intact: just start") == [command]
+def test_command_suggested_by_each_error_starts_the_stopped_cluster(data, run_cli, up):
+    (command,) = advised(run_cli("exec", "servers", "--data", data).stderr, "No running cluster is using the folder")
+    assert advised(run_cli("admin", "list", "--data", data).stderr, "No cluster is running on the folder") == [command]
+    assert advised(run_cli("recover", "--new-cluster", "--data", data).stderr, "are intact: just start") == [command]
     wait_for_messages(up(command).broker)
 
 
-def test_one_damaged_server_of_three_is_wiped_and_copies_the_messages(data, call):
+def test_one_damaged_server_of_three_is_wiped_and_copies_the_messages(data, run_cli):
     damage(data / "servers/s2")
     said = []
     with running(plan(data=data, say=said.append)):
         pass
-    follow(call, *advised(" ".join(said), "wipe this server with `coreto reset {name}"))
+    follow(run_cli, *advised(" ".join(said), "wipe this server with `coreto reset {name}"))
     has_messages(data)
 
 
-def test_two_damaged_servers_of_three_are_recovered_or_restored(data, backup, tmp_path, call):
+def test_two_damaged_servers_of_three_are_recovered_or_restored(data, backup, tmp_path, run_cli):
     damage(data / "servers/s1")
     damage(data / "servers/s3")
     recover, restore = advised(refusal(data), "too few servers are undamaged", BACKUP=backup, NEW=tmp_path / "new")
-    assert advised(call("backup", tmp_path / "b", "--data", data).stderr, "bring the others back") == [recover]
-    assert advised(call("reset", "s1", "--yes", "--data", data).stderr, "Wipe one server at a time, and") == [recover]
-    follow(call, recover)
+    assert advised(run_cli("backup", tmp_path / "b", "--data", data).stderr, "bring the others back") == [recover]
+    assert advised(run_cli("reset", "s1", "--yes", "--data", data).stderr, "Wipe one server at a time, and") == [
+        recover
+    ]
+    follow(run_cli, recover)
     has_messages(data)
-    follow(call, restore)
+    follow(run_cli, restore)
     has_messages(tmp_path / "new")
 
 
-def test_lost_folders_of_a_majority_are_recovered(data, call, up):
+def test_lost_folders_of_a_majority_are_recovered(data, run_cli, up):
     shutil.rmtree(data / "servers/s2")
     shutil.rmtree(data / "servers/s3")
-    recovered = follow(call, *advised(refusal(data), "If these folders were moved"))
+    recovered = follow(run_cli, *advised(refusal(data), "If these folders were moved"))
     wait_for_messages(up(*advised(recovered.stdout, "Start it with")).broker)
 
 
-def test_cluster_without_an_intact_server_is_restored_from_its_backup(data, backup, tmp_path, call):
+def test_cluster_without_an_intact_server_is_restored_from_its_backup(data, backup, tmp_path, run_cli):
     for server in (data / "servers").iterdir():
         damage(server)
     chosen = {"BACKUP": backup, "NEW": tmp_path / "new"}
     (command,) = advised(refusal(data), "no other server has a copy", **chosen)
-    assert advised(call("recover", "--new-cluster", "--data", data).stderr, "No server is left", **chosen) == [command]
-    assert advised(call("up", "--data", backup).stderr, "is a backup: make a cluster", **chosen) == [command]
-    follow(call, command)
+    assert advised(run_cli("recover", "--new-cluster", "--data", data).stderr, "No server is left", **chosen) == [
+        command
+    ]
+    assert advised(run_cli("up", "--data", backup).stderr, "is a backup: make a cluster", **chosen) == [command]
+    follow(run_cli, command)
     has_messages(tmp_path / "new")
 
 
-def test_single_server_wiped_by_a_script_is_restored_from_its_copy(tmp_path, call):
+def test_single_server_wiped_by_a_script_is_restored_from_its_copy(tmp_path, run_cli):
     data = tmp_path / "my class"
     with running(plan(data=data, servers=1)) as cluster:
         write_messages(cluster.info()["broker"])
-        answers = [call("exec", "restart s1 --blank-disk", "--data", data) for _twice in range(2)]
+        answers = [run_cli("exec", "restart s1 --blank-disk", "--data", data) for _twice in range(2)]
     assert [answer.returncode for answer in answers] == [0, 0]
-    follow(call, *advised(answers[-1].stdout, "The old data was set aside", NEW=tmp_path / "new"))
+    follow(run_cli, *advised(answers[-1].stdout, "The old data was set aside", NEW=tmp_path / "new"))
     with running(plan(data=tmp_path / "new", servers=1)) as cluster:
         wait_for_messages(cluster.info()["broker"])
 
 
-def test_cluster_that_a_script_resets_is_restored_from_its_copy(data, tmp_path, call):
-    answer = follow(call, ["reset", "--data", data])
-    follow(call, *advised(answer.stderr, "The old data was set aside", NEW=tmp_path / "new"))
+def test_cluster_that_a_script_resets_is_restored_from_its_copy(data, tmp_path, run_cli):
+    answer = follow(run_cli, ["reset", "--data", data])
+    follow(run_cli, *advised(answer.stderr, "The old data was set aside", NEW=tmp_path / "new"))
     has_messages(tmp_path / "new")
 
 
-def test_cluster_with_only_blank_disks_is_restored_from_the_suggested_copy(data, tmp_path, call):
+def test_cluster_with_only_blank_disks_is_restored_from_the_suggested_copy(data, tmp_path, run_cli):
     folder = DataFolder(data)
     for former in read_contents(folder).identities:
         blank_disk(folder, former.name)
         folder.create_identity(former.name, former.rank, former)
     (command,) = advised(refusal(data), "An earlier saved copy", NEW=tmp_path / "new")
-    warning = call("recover", "--new-cluster", "--data", data).stderr
+    warning = run_cli("recover", "--new-cluster", "--data", data).stderr
     assert advised(warning, "An earlier saved copy", NEW=tmp_path / "new") == [command]
     assert "with no messages" in warning
-    follow(call, command)
+    follow(run_cli, command)
     has_messages(tmp_path / "new")
 
 
-def test_server_only_machine_explains_how_to_check_the_cluster(data, tmp_path, call):
+def test_server_only_machine_explains_how_to_check_the_cluster(data, tmp_path, run_cli):
     lock = FolderLock(tmp_path / SERVER_LOCK)
     assert lock.take()
-    said = call("exec", "status", "--data", tmp_path).stderr
+    said = run_cli("exec", "status", "--data", tmp_path).stderr
     lock.release()
     (command,) = advised(said, "This machine only runs one", HOST="127.0.0.1")
     with running(plan(data=data)) as cluster:
         base_port = cluster.info()["broker"].rpartition(":")[2]
-        assert "coordinator" in call(*command, "--base-port", base_port).stdout
+        assert "coordinator" in run_cli(*command, "--base-port", base_port).stdout
 
 
-def test_older_copy_of_a_server_is_wiped_and_copies_the_messages(data, tmp_path, call):
+def test_older_copy_of_a_server_is_wiped_and_copies_the_messages(data, tmp_path, run_cli):
     older = shutil.copytree(data / "servers/s1", tmp_path / "older")
     for _ in range(2):  # a server stores what it knows of the others with its next write
         with running(plan(data=data)) as cluster, Client(cluster.broker, context=cluster.context) as client:
@@ -164,13 +168,13 @@ def test_older_copy_of_a_server_is_wiped_and_copies_the_messages(data, tmp_path,
         wait_until(lambda: "older copy" in " ".join(said), "s1 halts", SECONDS)
     told, chosen = " ".join(said), {"NAME": "s1", "FOLDER": data}
     if "already reached" in told:  # it depends on which of the others answers first
-        follow(call, *advised(told, "had already reached epoch", **chosen))
+        follow(run_cli, *advised(told, "had already reached epoch", **chosen))
     else:
-        follow(call, *advised(told, "has run with newer files since", **chosen))
+        follow(run_cli, *advised(told, "has run with newer files since", **chosen))
     has_messages(data)
 
 
-def test_server_that_halts_for_a_bug_or_a_failing_disk_is_wiped_and_copies_the_messages(data, call):
+def test_server_that_halts_for_a_bug_or_a_failing_disk_is_wiped_and_copies_the_messages(data, run_cli):
     """A healthy cluster never says these. The tests of the core and of the store reach them."""
     chosen = {"NAME": "s3", "FOLDER": data}
     fields = {"index": 3, "commit": 4}
@@ -178,11 +182,11 @@ def test_server_that_halts_for_a_bug_or_a_failing_disk_is_wiped_and_copies_the_m
     (command,) = advised(said, "would remove entry", **chosen)
     assert advised(said, "differs from that of the other servers", **chosen) == [command]
     assert advised(str(SERVER_REMEDY), "wipe it with `coreto reset NAME", **chosen) == [command]
-    follow(call, command)
+    follow(run_cli, command)
     has_messages(data)
 
 
-def test_start_without_a_coordinator_suggests_doctor_which_changes_nothing(data, call, monkeypatch):
+def test_start_without_a_coordinator_suggests_doctor_which_changes_nothing(data, run_cli, monkeypatch):
     def never_ready(events, *arguments, create=ClusterEvents.__init__):
         create(events, *arguments)
         events.ready.set = lambda: None
@@ -191,35 +195,35 @@ def test_start_without_a_coordinator_suggests_doctor_which_changes_nothing(data,
         patch.setattr("coreto.launcher.supervision.readiness.READY_SECONDS", 0)
         patch.setattr(ClusterEvents, "__init__", never_ready)
         (command,) = advised(refusal(data), "start Coreto again, and if that does not help")
-    assert str(data) in call(*command, "--data", data).stdout
+    assert str(data) in run_cli(*command, "--data", data).stdout
     has_messages(data)
 
 
-def test_upgrade_backup_contains_the_old_folders_messages(tmp_path, call):
+def test_upgrade_backup_contains_the_old_folders_messages(tmp_path, run_cli):
     def histories(folder):
         with running(plan(data=folder, say=said.append)) as up, Client(up.broker, context=up.context) as client:
             return [row.message for channel in client.channels() for row in client.history(channel=channel)]
 
     said = []
     before = histories(unpacked("data-format-8", tmp_path))
-    follow(call, *advised("\n".join(said), "run this with the older version", NEW=tmp_path / "new"))
+    follow(run_cli, *advised("\n".join(said), "run this with the older version", NEW=tmp_path / "new"))
     assert histories(tmp_path / "new") == before != []
 
 
-def test_cluster_without_a_prompt_suggests_commands_that_open_the_web_interface(data, start, up, call):
+def test_cluster_without_a_prompt_suggests_commands_that_open_the_web_interface(data, start, up, run_cli):
     without = up(["up", "--no-page", "--data", data])
-    refused = call("exec", "page", "--data", data)
+    refused = run_cli("exec", "page", "--data", data)
     (command,) = advised(refused.stdout + refused.stderr, "This cluster has no web interface")
     assert without.end() == 0
     cluster = start(*command, "--no-repl", "--data", data, "--base-port", without.base_port)
     cluster.wait_said("To get the address with its key")
     (command,) = advised(cluster.errors(), "To get the address with its key")
-    assert "#k=" in follow(call, [*command, "--data", data]).stdout
+    assert "#k=" in follow(run_cli, [*command, "--data", data]).stdout
     wait_for_messages(without.broker)
 
 
 @pytest.mark.nightly("starts a cluster and a server twice; CI has the erasure in test_erase.py")
-def test_joined_server_is_wiped_after_an_erasure_and_copies_the_other_messages(data, tmp_path, start, up, call):
+def test_joined_server_is_wiped_after_an_erasure_and_copies_the_other_messages(data, tmp_path, start, up, run_cli):
     def join():
         cluster = up(["up", "--data", data], base_port=port)
         with Client(cluster.broker) as client:
@@ -232,13 +236,13 @@ def test_joined_server_is_wiped_after_an_erasure_and_copies_the_other_messages(d
     port = free_base_port()
     address = f"tcp://127.0.0.1:{port + JOINED[0]}"
     join()
-    erased = follow(call, ["erase", "secret", "--data", data])
-    follow(call, *advised(erased.stdout, "The erased text remains in earlier backups", FOLDER=tmp_path / "x"))
+    erased = follow(run_cli, ["erase", "secret", "--data", data])
+    follow(run_cli, *advised(erased.stdout, "The erased text remains in earlier backups", FOLDER=tmp_path / "x"))
     join()
 
 
 @pytest.mark.nightly("starts a process for each role; CI follows the advice to recover in a lab")
-def test_last_server_reports_two_lost_disks_and_can_be_recovered(tmp_path, start, up, call):
+def test_last_server_reports_two_lost_disks_and_can_be_recovered(tmp_path, start, up, run_cli):
     layout = Layout(tmp_path)
 
     def server(name, *more):
@@ -258,13 +262,13 @@ def test_last_server_reports_two_lost_disks_and_can_be_recovered(tmp_path, start
     command, _guide = advised(servers["b"].errors(), "too many voters came back", FOLDER=tmp_path / "b")
     for role in (servers["b"], *returned, *support):
         role.end()
-    wait_for_messages(up(*advised(follow(call, command).stdout, "Start it with")).broker)
+    wait_for_messages(up(*advised(follow(run_cli, command).stdout, "Start it with")).broker)
 
 
-def test_roles_suggested_for_external_servers_can_be_started(start, call, tmp_path, monkeypatch):
+def test_roles_suggested_for_external_servers_can_be_started(start, run_cli, tmp_path, monkeypatch):
     """External servers keep the messages, so there are none of ours to find."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
-    refused = call("up", "--ephemeral", "--foreign-servers", "--listen", "0.0.0.0")
+    refused = run_cli("up", "--ephemeral", "--foreign-servers", "--listen", "0.0.0.0")
     port = free_base_port()
     for role in [start(*each, "--base-port", port) for each in advised(refused.stderr, "external servers do not")]:
         role.wait_said("is listening on")

@@ -7,7 +7,7 @@ from typing import Any
 from tests.support.machines import Server, request
 
 
-class Town(Server):
+class ChatServer(Server):
     """Sends requests like a client."""
 
     def __init__(self) -> None:
@@ -15,14 +15,14 @@ class Town(Server):
         self.turn()
         self.turn()
         for user in ("ana", "bia"):
-            self.tell("login", user=user)
-        self.tell("channel", channel="geral")
+            self.send("login", user=user)
+        self.send("channel", channel="geral")
 
-    def tell(self, service: str, **data: object) -> dict[str, Any]:
+    def send(self, service: str, **data: object) -> dict[str, Any]:
         return self.ask(request(service, **data))
 
     def publish(self, text: str, channel: str = "geral") -> dict[str, Any]:
-        return self.tell("publish", user="ana", channel=channel, message=text)
+        return self.send("publish", user="ana", channel=channel, message=text)
 
     def message(self, src: str, dst: str, text: str) -> dict[str, Any]:
-        return self.tell("message", src=src, dst=dst, message=text)
+        return self.send("message", src=src, dst=dst, message=text)

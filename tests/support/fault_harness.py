@@ -27,13 +27,13 @@ START_SECONDS = 40.0
 SETTLED_SECONDS = 30.0
 
 
-class Broken:
+class FaultHarness:
     """The cluster, its control endpoint, and a client that records acknowledged writes."""
 
-    def __init__(self, cluster: Cluster, said: list[str], ends: list[RoleEnded]) -> None:
+    def __init__(self, cluster: Cluster, notices: list[str], ends: list[RoleEnded]) -> None:
         self._ends = ends
         self.cluster = cluster
-        self.said = said
+        self.notices = notices
         self.control = ControlClient(cluster.folder.control)
         self.client = Client(cluster.broker, context=cluster.context)
         self.acknowledged: set[str] = set()
@@ -93,7 +93,9 @@ class Broken:
 
 
 @contextmanager
-def breaking(kind: str, say: Callable[[str], None] | None = None, *, detailed: bool = False) -> Iterator[Broken]:
+def fault_harness(
+    kind: str, say: Callable[[str], None] | None = None, *, detailed: bool = False
+) -> Iterator[FaultHarness]:
     """A cluster of three servers, as `threads` or as `processes`; it must start and stop in time.
 
     `detailed`: its journal holds every message.
@@ -112,10 +114,10 @@ def breaking(kind: str, say: Callable[[str], None] | None = None, *, detailed: b
     try:
         assert cluster.take_folder()
         start_within(START_SECONDS, cluster)
-        broken = Broken(cluster, notices, ends)
+        harness = FaultHarness(cluster, notices, ends)
         try:
-            yield broken
+            yield harness
         finally:
-            broken.client.close()
+            harness.client.close()
     finally:
         within(END_SECONDS, cluster.stop, "the stop of the cluster")
