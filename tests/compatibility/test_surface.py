@@ -23,7 +23,7 @@ ROUTES = (
     "GET /", "GET /phone", "GET /files/icon.svg", "GET /live", "GET /drawing/lanes", "GET /guide",
     "GET /guide/en/ten-minutes", "GET /guide/pt/dez-minutos", "POST /run", "POST /lesson", "POST /play",
 )  # fmt: skip
-"""The released routes of the page. `POST /share` would open the page to the network; tests/page holds it."""
+"""The released routes of the web interface. `POST /share` would open it to the network; tests/page holds it."""
 
 
 def test_every_released_name_is_still_declared():

@@ -1,4 +1,4 @@
-"""Everything that a counterexample states, in the terminal and on the page, is compared with the run."""
+"""Everything that a counterexample states, in the terminal and in the web interface, is compared with the run."""
 
 import math
 import re

@@ -63,7 +63,7 @@ def logs_are_equal(evidence: Evidence) -> Messages:
 
 
 def logs_are_in_order(evidence: Evidence) -> Messages:
-    """Indexes count from 1, epochs never decrease, and Lamport values increase."""
+    """Indexes count from 1, epochs never decrease, and Lamport timestamps increase."""
     for name, log in evidence.logs.items():
         before = Logged(0, (0, ""), -1, None)
         for entry in log:

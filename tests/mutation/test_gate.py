@@ -1,4 +1,4 @@
-"""Which requests pass the gate of the page, and with which access level. No server runs."""
+"""Which requests pass the gate of the web interface, and with which access level. No server runs."""
 
 import asyncio
 from types import SimpleNamespace

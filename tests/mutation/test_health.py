@@ -1,4 +1,4 @@
-"""The page's model of majorities and health. The cases are in health.js."""
+"""The web interface's model of majorities and health. The cases are in health.js."""
 
 import subprocess
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The keys and the short code of the page."""
+"""The keys and the short code of the web interface."""
 
 from coreto.page.web.access_keys import CODE_CHARACTERS, CODE_LETTERS, KEY_BYTES, Keys
 

@@ -1,4 +1,4 @@
-"""Lets a browser reach the page from another machine of the room."""
+"""Lets a browser reach the web interface from another machine of the room."""
 
 import select
 import socket

@@ -1,4 +1,4 @@
-"""Cables are pulled and servers killed in a lab: no lens counts or quotes an unreachable server as current."""
+"""Cables are pulled and servers killed in a lab: no tab counts or quotes an unreachable server as current."""
 
 import random
 import re
@@ -69,7 +69,7 @@ def check_clocks(page, name, _most):
 
 
 def check_lamport(page, name, _most):
-    """It draws only past events, so the line that every lens has says all."""
+    """It draws only past events, so the line that every tab has says all."""
     expect(page.locator(".active-faults").get_by_title(re.compile(f"{name}: not responding {TIME}"))).to_be_visible()
 
 

@@ -1,4 +1,4 @@
-"""What every packaged program must do with a learner's files."""
+"""What every standalone executable must do with a learner's files."""
 
 import json
 import os

@@ -258,7 +258,7 @@ def test_page_is_served_and_comes_back_after_a_crash(program, tmp_path):
 
 
 def _page_process(program):
-    """Return the id of the process that serves the page of this program."""
+    """Return the id of the process that serves the web interface of this program."""
     for command in Path("/proc").glob("[0-9]*/cmdline"):
         with contextlib.suppress(OSError):  # it has ended
             words = command.read_bytes()

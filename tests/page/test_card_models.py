@@ -36,8 +36,8 @@ def written(user="ana"):
 
 
 def after(*events, facts=(), ahead=None, ago=0, voters="abcde", learners="z", ways=(), typed=(), measured=None):
-    """Return what the page computes after these events, each in a frame of its own. With `measured`, the page has seen
-    no election."""
+    """Return what the web interface computes after these events, each in a frame of its own. With `measured`, the web
+    interface has seen no election."""
     names = [*voters, *learners]
     start = [{"event": "server_listed", "name": name, "rank": rank} for rank, name in enumerate(names, 1)]
     start += [{"event": "members_changed", "voters": list(voters)}, *(log(name, 4, 4) for name in names)]

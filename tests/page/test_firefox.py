@@ -1,4 +1,4 @@
-"""Every lens in Firefox, driven by WebDriver BiDi: the same sentences as in Chromium, and no error in the console."""
+"""Every tab in Firefox, driven by WebDriver BiDi: the same sentences as in Chromium, and no error in the console."""
 
 import asyncio
 import os
@@ -29,7 +29,7 @@ SENTENCES = {
 }
 """The keys that are pressed at the end of the recording, and the headline after them."""
 HEADLINE = "(document.querySelector('h1:not(.unseen)') ?? document.querySelector('main')).textContent"
-"""Of a lens without a headline, the labels of its picture."""
+"""Of a tab without a headline, the labels of its picture."""
 
 
 @contextmanager

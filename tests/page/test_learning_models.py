@@ -1,4 +1,4 @@
-"""What the page computes for puzzles, socket challenges and a student's own server."""
+"""What the web interface computes for puzzles, socket challenges and a student's own server."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Each lens in a real browser: what is on the screen is recomputed, and compared with the journal."""
+"""Each tab in a real browser: what is on the screen is recomputed, and compared with the journal."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""What the lenses of a live page say about faults, beside the summary that `tests/screens` judges."""
+"""What the tabs of a live page say about faults, beside the summary that `tests/screens` judges."""
 
 import re
 from contextlib import suppress

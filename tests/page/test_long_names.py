@@ -1,4 +1,4 @@
-"""The lenses with five servers that are named like the machines of a lab, on a projector."""
+"""The tabs with five servers that are named like the machines of a lab, on a projector."""
 
 import re
 

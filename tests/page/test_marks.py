@@ -1,4 +1,4 @@
-"""Every mark of a lens stands for an event: the lenses' models (`marks.js`) against the truth of the simulator."""
+"""Every mark of a tab stands for an event: the tabs' models (`marks.js`) against the truth of the simulator."""
 
 import itertools
 import random

@@ -1,4 +1,4 @@
-"""Seeded properties of the lenses' models (`models.js`), and the models compared with the servers."""
+"""Seeded properties of the tabs' models (`models.js`), and the models compared with the servers."""
 
 import random
 from pathlib import Path

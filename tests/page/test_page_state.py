@@ -1,4 +1,4 @@
-"""The state of a cluster that the page computes (`files/model`), compared with the journal."""
+"""The state of a cluster that the web interface computes (`files/model`), compared with the journal."""
 
 import itertools
 from pathlib import Path
@@ -30,7 +30,7 @@ _close_script = fold.closing_fixture()
 
 
 def folded(events, measured=None, later=()):
-    """What the page shows when all of these events have come, then the result of a check, and then later events."""
+    """What the web interface shows after all of these events, then the result of a check, and then later events."""
     *frames, last_frame = frames_of_journal(with_own_times(events))
     frames.append(msgspec.structs.replace(last_frame, measured=measured))
     for frame in frames_of_journal(with_own_times(later)) if later else ():

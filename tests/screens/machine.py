@@ -146,7 +146,7 @@ class Machine:
     # The screens.
 
     def read_screens(self, lines=()):
-        """Return the statements of the page and the status line, and of the answers to these lines."""
+        """Return the statements of the web interface and the status line, and of the answers to these lines."""
         if not self._is_running:
             return self._viewer.read()
         with ThreadPoolExecutor(len(lines) or 1) as pool:

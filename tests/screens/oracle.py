@@ -33,7 +33,7 @@ def false_phrases(said, truths):
 
 
 def present_part(statements):
-    """Return only the condition if the page says that it has no contact: its picture is then marked as the past."""
+    """Return only the condition if the web interface reports no contact: its picture is then marked as the past."""
     if any(said.text == "No contact" for said in statements):
         return [said for said in statements if said.view == "condition"]
     return statements

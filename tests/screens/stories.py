@@ -40,7 +40,7 @@ QUESTIONS = ("/status", "/why coordinator", "/election", "/servers")
 RESTLESS_COMMANDS = ("drop", "delay", "reorder", "slow-disk")
 """After one of these, a cluster may never come to rest."""
 REQUIRED_VIEWS = ("condition", "verdict", "log role", "overview", "/status", "status line")
-"""A story fails if one of these has no claim, as when the page has changed under `read-page.js`."""
+"""A story fails if one of these has no claim, as when the web interface has changed under `read-page.js`."""
 EFFECT_SECONDS = 20.0
 STORY_SECONDS = 900
 

@@ -1,4 +1,4 @@
-"""The two ways to have the page open. `read` returns its statements."""
+"""The two ways to have the web interface open. `read` returns its statements."""
 
 import json
 import subprocess
@@ -12,7 +12,7 @@ NODE_FLAGS = ("--no-opt", "--liftoff-only", "--single-threaded-gc", "--min-semi-
 
 
 class NodeViewer:
-    """The page's own scripts in Node, at a fraction of a browser's cost."""
+    """The web interface's own scripts in Node, at a fraction of a browser's cost."""
 
     def __init__(self, address, prefix=()):
         command = [*prefix, "node", *NODE_FLAGS, FOLDER / "page-viewer.js", address]

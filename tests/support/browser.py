@@ -1,4 +1,4 @@
-"""A real Chromium for the tests of the page."""
+"""A real Chromium for the tests of the web interface."""
 
 from contextlib import contextmanager
 from pathlib import Path

@@ -243,7 +243,7 @@ class System:
         self.clocks = dict.fromkeys([*SERVERS, *CLIENTS, "reference"], 0)
         self.serials = dict(self.clocks)
         self.deaf = set()
-        """Programs that ignore the Lamport values that they receive."""
+        """Programs that ignore the Lamport timestamps that they receive."""
         self.work = {}
         self.publishing = {}
         self.asking = {}

@@ -29,7 +29,7 @@ WALKS = {
     "five": "clocks",
     "lab-cable-pulled": "election",
 }
-"""The situations in which a lens is also gone through step by step."""
+"""The situations in which a tab is also gone through step by step."""
 SIDE_VIEWS = {
     "why": ("election", ".caption [aria-expanded]", ".caption [aria-expanded]"),
     "bully": ("election", ".caption button:text-is('Bully')", ".headline button:not(.next)"),
@@ -37,7 +37,7 @@ SIDE_VIEWS = {
     "programs": ("lamport", ".diagram-tools .either > :nth-child(2)", ".diagram-tools .either > :first-child"),
     "sandbox": ("lamport", ".diagram-tools .either > :nth-child(3)", ".diagram-tools .either > :first-child"),
 }
-"""What a lens shows after a click: the lens, the button, and the button that leads back."""
+"""What a tab shows after a click: the tab, the button, and the button that leads back."""
 WITH_SIDE_VIEWS = ("partition", "five-partition")
 WIDE_FONT = 'body { font-family: "DejaVu Sans" !important; }'
 REPLAY = Path(__file__).with_name("replay.js")

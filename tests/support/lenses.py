@@ -1,4 +1,4 @@
-"""Journals for the page's lenses, and a browser tab that must not report any error."""
+"""Journals for the web interface's tabs, and a browser tab that must not report any error."""
 
 import re
 from contextlib import contextmanager
@@ -47,7 +47,7 @@ def scripted(servers, *commands):
 def tapped(clients=2, servers=2, *, has_reference=True):
     """Return the journal of another system: its last server is announced and dies, and then the first is announced.
 
-    The first client's second request has a lower Lamport value than the reply before it.
+    The first client's second request has a lower Lamport timestamp than the reply before it.
     """
     roles = {f"bot-{number}": "client" for number in range(1, clients + 1)} | {"broker": "broker", "proxy": "proxy"}
     roles |= {f"server-{number}": "server" for number in range(1, servers + 1)}
@@ -127,7 +127,7 @@ def log_on_screen(page):
 
 
 def check_log(screen, disks):
-    """Compare the Log lens with what the servers' disks hold: {server: {index: epoch}}."""
+    """Compare the Log tab with what the servers' disks hold: {server: {index: epoch}}."""
     indexes = [int(index) for index in screen["disks"]]
     for name, disk in disks.items():
         assert screen["rows"][name] == {str(index): disk[index] for index in indexes if index in disk}, name

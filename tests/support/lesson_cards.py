@@ -21,7 +21,7 @@ LESSONS = {lesson.name: lesson for lesson in shipped_lessons("en")}
 REFUSED = "anybody there?"
 """The message of the cards without a majority."""
 FLOODED = {("first-chat", 3), ("partition", 0)}
-"""After these cards, more is written than the chat and the Log lens keep."""
+"""After these cards, more is written than the chat and the Log tab keep."""
 FLOOD = 260
 
 
@@ -161,7 +161,7 @@ FIXED_PICTURES = {
     ("own-client", 1): [has(".stage", "proxy")],
     ("own-client", 2): [has(".cards .selected", "7 + 1 = 8"), has(".event.receive >> nth=-1", "max(2,7)")],
 }
-"""What the lens must show after a card on any cluster, for the card's answer to be true."""
+"""What the tab must show after a card on any cluster, for the card's answer to be true."""
 
 
 class Run:
@@ -182,7 +182,7 @@ class Run:
         """The log index of the lesson's latest stored message."""
 
     def pictures(self):
-        """Return what the lens must show after each card."""
+        """Return what the tab must show after each card."""
         refused = [
             headline(f"“{REFUSED}” was refused"),
             has("tfoot .turned-away", f"0 of {self.count}"),

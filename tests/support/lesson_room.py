@@ -16,7 +16,7 @@ SECONDS = 120
 
 
 class Journal:
-    """Follows the file of `coreto up --journal`, without the code of the page."""
+    """Follows the file of `coreto up --journal`, without the code of the web interface."""
 
     def __init__(self, file):
         self._file = file

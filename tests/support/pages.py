@@ -25,13 +25,13 @@ class ShownCluster(NamedTuple):
     """A running cluster."""
 
     address: str
-    """Where a browser opens the page, with the teacher's key."""
+    """Where a browser opens the web interface, with the teacher's key."""
     broker: str
     folder: Path
     pid: int
 
     def ask(self, path: str, body: dict[str, object], **tab: str) -> dict[str, Any]:
-        """Send what the page sends, with the rights of its key."""
+        """Send what the web interface sends, with the rights of its key."""
         url = urlsplit(self.address)
         headers = headers_of(self.address, **tab)
         with closing(http.client.HTTPConnection(url.netloc, timeout=ANSWER_SECONDS)) as connection:

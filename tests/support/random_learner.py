@@ -1,7 +1,7 @@
-"""A seeded learner who does anything that the page allows, and judges it only from outside.
+"""A seeded learner who does anything that the web interface allows, and judges it only from outside.
 
 She answers, goes back, reloads, clicks and presses twice, injects faults and changes lessons. Then she finishes the
-lesson, and solves its challenge as the page suggests. For more seeds than CI runs, all on one cluster:
+lesson, and solves its challenge as the web interface suggests. For more seeds than CI runs, all on one cluster:
 
     python -m tests.support.random_learner 1 30
 """
@@ -68,7 +68,7 @@ class RandomLearner:
         self.moves = []
         self.problems = []
         self._sent_commands = []
-        """The commands that the page has sent during the current move."""
+        """The commands that the web interface has sent during the current move."""
         self._pictures = {}
         """What each answered card showed first."""
         self._furthest_card = 0
@@ -173,7 +173,7 @@ class RandomLearner:
             self.report("reload", f"{screen['looks']} became {after['looks']}")
 
     def click_twice(self, screen):
-        """The second click comes at the worst time: when the page is ready for it."""
+        """The second click comes at the worst time: when the web interface is ready for it."""
         self._next_button(screen).click(position={"x": 20, "y": 10})
         between = self.screen()
         self.page.mouse.down(click_count=2)

@@ -1,4 +1,4 @@
-"""The experiments of the Sockets lens, on real sockets."""
+"""The experiments of the Sockets tab, on real sockets."""
 
 import json
 import random

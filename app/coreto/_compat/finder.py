@@ -41,7 +41,7 @@ class FormerPaths:
     def _spec_with_former_names(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None
     ) -> ModuleSpec | None:
-        """Ask the other finders for the module, since a packaged program has its own, and wrap their loader."""
+        """Ask the other finders for the module, since a standalone executable has its own, and wrap their loader."""
         for finder in sys.meta_path:
             if isinstance(finder, FormerPaths) or not hasattr(finder, "find_spec"):
                 continue

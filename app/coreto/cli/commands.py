@@ -232,7 +232,7 @@ CLUSTER = value("--cluster", None, None, argparse.SUPPRESS, default="")
 """For a parent process that knows which cluster its broker and its reference serve."""
 REPORTS_TO_PARENT = switch("--steered")
 """Marks a child process that Coreto has started: a role of `up --processes`, the web server, or a scenario, tour or
-script that the page runs. The process reports on standard output, and exits when standard input closes."""
+script that the web interface runs. The process reports on standard output, and exits when standard input closes."""
 CHILD_PROCESS_FLAGS = (REPORTS_TO_PARENT, switch("--from-parent"), switch("--detailed"), switch("--restarted"))
 """For a process that `up --processes` started; `launch.options.RoleOptions` explains each. With `--from-parent`, the
 first line of input replaces the flags that configure the role."""

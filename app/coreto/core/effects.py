@@ -187,7 +187,7 @@ class Halt(Effect, frozen=True):
 
 
 EffectMaker = Callable[[float], Effect | Iterator[Effect]]
-"""A function of `now` that creates effects at the moment when they are sent. A message gets its Lamport value only
+"""A function of `now` that creates effects at the moment when they are sent. A message gets its Lamport timestamp only
 then, so the values rise in the order of sending, even if an earlier message had to wait for the disk."""
 
 

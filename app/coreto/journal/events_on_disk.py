@@ -176,9 +176,9 @@ class StoredEvents(Sequence[Event]):
         """Return where a replay must begin to show the end of the journal in about `periods_max` periods of
         `period_seconds`. Periods without events do not count. Return minus infinity if the whole journal fits.
 
-        The page's replay has one frame for each period, and only a limited number of frames with messages. For example,
-        with busy blocks for 0-10 s, 10-20 s and 20-30 s, 25 periods of 1 s suffice for the last two blocks, so the
-        result is 10. The last block is always included.
+        The web interface's replay has one frame for each period, and only a limited number of frames with messages. For
+        example, with busy blocks for 0-10 s, 10-20 s and 20-30 s, 25 periods of 1 s suffice for the last two blocks, so
+        the result is 10. The last block is always included.
         """
         filled_periods = 0.0
         begin = math.inf

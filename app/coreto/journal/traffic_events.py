@@ -26,7 +26,7 @@ class Item(msgspec.Struct, frozen=True, array_like=True, gc=False):
     service: str = ""
     """The service; in a server's reply to the broker, the outcome, such as `ok`."""
     stamp: int = 0
-    """The Lamport value in the request or reply."""
+    """The Lamport timestamp in the request or reply."""
     index: int = 0
     """The log index in a reply."""
 
@@ -45,7 +45,7 @@ class Message(Traffic, frozen=True, kw_only=True):
     message: str = ""
     """The id that `Sent` and `Received` share, or an empty string if messages are not recorded at the other end."""
     stamp: int = 0
-    """The Lamport value in the message, or 0 if the event stands for several messages."""
+    """The Lamport timestamp in the message, or 0 if the event stands for several messages."""
     epoch: int = 0
     first: int = 0
     last: int = 0
@@ -87,7 +87,7 @@ class Sent(Message, frozen=True, kw_only=True, tag="sent"):
     payload: str = ""
     """The decoded message as JSON, shortened if it is long."""
     stamp_field: str = ""
-    """The keys that lead to the Lamport value in `payload`, joined by dots."""
+    """The keys that lead to the Lamport timestamp in `payload`, joined by dots."""
     request: str = ""
     """The `message` of the request that a reply answers on the same connection."""
     forwarded: bool = False
@@ -108,7 +108,7 @@ class AppliedEntry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     digest: int
     """The hash of the state after this entry; equal on all servers."""
     stamp: int
-    """The Lamport value of the entry."""
+    """The Lamport timestamp of the entry."""
     kind: str
     """noop, config, or the kind of the command."""
     topic: str = ""
@@ -137,7 +137,7 @@ class LoggedEntry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     owner: str
     """The name of the server whose epoch this is."""
     stamp: int
-    """The Lamport value of the entry."""
+    """The Lamport timestamp of the entry."""
     kind: str
     """noop, config, or the kind of the command; a `place` that joins or leaves a channel is `join` or `leave`.
     A request that an earlier entry has too is a `repeat`, unless that entry was refused."""

@@ -1,8 +1,8 @@
-"""Notices that the packaged program has been moved, renamed or replaced since it started.
+"""Notices that the standalone executable has been moved, renamed or replaced since it started.
 
-A packaged program (the executable from `scripts/build`) needs its files long after startup: to import a module, to read
-a lesson, or to start a child process. If a user has dragged its folder elsewhere, that fails in confusing ways. With
-this module, the user gets a `MovedError` that names the cause.
+A standalone executable (the executable from `scripts/build`) needs its files long after startup: to import a module, to
+read a lesson, or to start a child process. If a user has dragged its folder elsewhere, that fails in confusing ways.
+With this module, the user gets a `MovedError` that names the cause.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class MovedError(ExplainedError):
 
 
 def remember_program() -> None:
-    """Note which file is running. Only the entry of a packaged program calls this."""
+    """Note which file is running. Only the entry of a standalone executable calls this."""
     global _identity_at_start
     _identity_at_start = _identity()
 

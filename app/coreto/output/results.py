@@ -84,7 +84,7 @@ class ChatMessage(msgspec.Struct, frozen=True):
     confirmed: bool = True
     """Whether the servers are known to have stored the message."""
     clock: int = 0
-    """Lamport value, or 0 if unknown."""
+    """Lamport timestamp, or 0 if unknown."""
     is_own: bool = False
     """Whether the user sent the message at this prompt, and a majority has stored it."""
     mention: bool = False
@@ -141,7 +141,7 @@ Result = Done | Rows | Facts | Drawing | Messages | Sent | Leave
 
 
 def for_person(result: Result) -> Result:
-    """Return the form of a result that a person at a terminal sees. Pipes, JSON and the page get the whole result."""
+    """Return the form of a result that a terminal shows. Pipes, JSON and the web interface get the whole result."""
     if isinstance(result, Drawing):
         return Drawing(result.title, result.lines, (*result.legend, *result.footer))
     return result.brief if isinstance(result, Rows) and result.brief is not None else result

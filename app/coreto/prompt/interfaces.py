@@ -72,7 +72,7 @@ class ReceivedMessage(MessageFlags, Protocol):
 
     @property
     def clock(self) -> int:
-        """The Lamport value of the message, or 0 if it is unknown."""
+        """The Lamport timestamp of the message, or 0 if it is unknown."""
 
     @property
     def confirmed(self) -> bool:
@@ -104,7 +104,7 @@ class HistoryRow(MessageFlags, Protocol):
 
     @property
     def clock(self) -> int:
-        """The Lamport value of the message."""
+        """The Lamport timestamp of the message."""
 
 
 class SearchHit(HistoryRow, Protocol):

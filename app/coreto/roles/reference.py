@@ -187,7 +187,7 @@ class ReferenceRole(Role):
             self._halt(error)
 
     def _read_lamport(self) -> int:
-        """Return the Lamport value for an event of the journal. It is 0 if `open` halts before the registry exists."""
+        """Return the Lamport timestamp for a journal event. It is 0 if `open` halts before the registry exists."""
         return self._registry.lamport if hasattr(self, "_registry") else 0
 
     def _halt(self, error: DiskError) -> NoReturn:

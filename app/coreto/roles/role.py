@@ -46,7 +46,7 @@ class Shared(NamedTuple):
     settings: Settings = DEFAULTS
 
     def recorder(self, role: Worker, lamport: Callable[[], int]) -> Recorder:
-        """Return the recorder for the events of a role; `lamport` returns the role's current Lamport value."""
+        """Return the recorder for the events of a role; `lamport` returns the role's current Lamport timestamp."""
         return Recorder(role.name, self.sink, lamport=lamport, detailed=role.detailed, heartbeats=role.heartbeats)
 
 

@@ -108,7 +108,7 @@ class Part(msgspec.Struct, frozen=True):
     story_without: Words = Words()
     """The text that replaces `story` if the rule is switched off."""
     watched: str = ""
-    """The text of the log entry that the page's Log tab highlights from here on."""
+    """The text of the log entry that the web interface's Log tab highlights from here on."""
 
 
 class ScriptPlayer(msgspec.Struct, frozen=True):

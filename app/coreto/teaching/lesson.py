@@ -33,7 +33,7 @@ LENSES = {
     "chat-by-clock": ("Chat by wall clock", "Chat por hora"),
     "learn": ("Learn", "Aprender"),
 }
-"""What a card can show, and how a lesson names it. A key begins with the name of a tab of the page."""
+"""What a card can show, and how a lesson names it. A key begins with the name of a tab of the web interface."""
 FACTS_ABOUT_SERVERS = ("has", "lacks", "coordinator", "corrected", "untouched", "down")
 """The kinds of facts whose value is a list of names, as in `has s1,s2`."""
 SOCKET_LENSES = ("sockets", "sockets-bytes")
@@ -71,9 +71,9 @@ class Card(msgspec.Struct, frozen=True):
     shown: str
     """Code to show on the card."""
     moves: tuple[str, ...] = ()
-    """What happens in the sandbox of the lens, from its start."""
+    """What happens in the sandbox of the tab, from its start."""
     script: str = ""
-    """The name of a protocol script and the number of a chapter, which the lens shows instead of the cluster."""
+    """The name of a protocol script and the number of a chapter, which the tab shows instead of the cluster."""
     facts: tuple[Fact, ...] = ()
     explanation: tuple[str, ...] = ()
     """The paragraphs that a learner reads before she answers. In a challenge, they are the hint."""
@@ -82,9 +82,9 @@ class Card(msgspec.Struct, frozen=True):
     reasons: tuple[str, ...] = ()
     """For each choice, what is wrong with it, or an empty string."""
     steps: tuple[str, ...] = ()
-    """A text for each phase of the Election or Clocks lens, which show an algorithm one phase at a time."""
+    """A text for each phase of the Election or Clocks tab, which show an algorithm one phase at a time."""
     before: tuple[str, ...] | None = None
-    """The moves, or the script, that the lens shows while the question is open; None if it shows none."""
+    """The moves, or the script, that the tab shows while the question is open; None if it shows none."""
 
 
 class Lesson(msgspec.Struct, frozen=True):

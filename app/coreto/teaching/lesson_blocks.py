@@ -184,7 +184,7 @@ class CardResult(NamedTuple):
 
     letter: str
     lens: str
-    """Empty if the paragraph has an answer, but no lens that exists."""
+    """Empty if the paragraph has an answer, but no tab that exists."""
     text: str
 
 

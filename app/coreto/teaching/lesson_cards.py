@@ -35,7 +35,7 @@ LINES_MAX = 10
 LINE_CHARACTERS_MAX = 200
 """Maximum lines in the action of a card, and characters in each."""
 MOVES_MAX = 100
-"""Maximum moves in a sandbox, as on the page."""
+"""Maximum moves in a sandbox, as in the web interface."""
 FACTS_MAX = 20
 """Maximum lines in the check of a card."""
 FACT_LINE = re.compile(r"(?:([A-Za-z])\s*[:)]\s*)?(\S+)\s*(.*)")
@@ -170,7 +170,7 @@ def read_card(section: list[Block], version: int, check: LineValidator) -> Card:
 
 def _card_ending(section: list[Block]) -> tuple[int, CardResult]:
     """Return the line number and the content of the card's result paragraph, such as `**Answer B · Log.** …`. Raise
-    `UnreadableError` unless there is exactly one, and it names a lens."""
+    `UnreadableError` unless there is exactly one, and it names a tab."""
     texts = [block for block in section if block.kind == "text"]
     for block in texts:
         if block.text.startswith(">"):
@@ -276,7 +276,7 @@ def _facts(lines: list[NumberedLine], card: Card, version: int) -> tuple[Fact, .
 
 
 def _moves(lines: list[NumberedLine], lens: str) -> tuple[str, ...]:
-    """Check the moves of the sandbox in this lens, and return them in a uniform spelling."""
+    """Check the moves of the sandbox in this tab, and return them in a uniform spelling."""
     if lens in SOCKET_LENSES:
         return tuple(move.line for move in read_moves(list(lines)))
     moves = [" ".join(line.lower().split()) for _number, line in lines]

@@ -136,8 +136,8 @@ def make_violation(rule: str, event: Event, message: str, names: list[str], *val
 
 
 def _may_be_external(event: Received) -> bool:
-    """Whether the message may come from a client or an external server. A role may ignore the Lamport value of such a
-    sender, so `LamportRule` skips the message."""
+    """Whether the message may come from a client or an external server. A role may ignore the Lamport timestamp of such
+    a sender, so `LamportRule` skips the message."""
     return event.peer == CLIENTS or event.kind == "announcement" or event.role == "reference"
 
 
@@ -263,7 +263,7 @@ def _is_overwritten(acknowledgement: _Acknowledgement, election: RoleChanged) ->
 
 
 def _is_earlier(acknowledgement: _Acknowledgement, clock: int, epoch: _Epoch) -> bool:
-    """Whether the acknowledgement came before the election of `epoch`, which has the Lamport value `clock`."""
+    """Whether the acknowledgement came before the election of `epoch`, which has the Lamport timestamp `clock`."""
     return acknowledgement.clock < clock or (acknowledgement.epoch is not None and acknowledgement.epoch < epoch)
 
 

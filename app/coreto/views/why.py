@@ -131,7 +131,7 @@ def explain_equal_epoch_numbers(earlier_coordinator: str, later_coordinator: str
 
 
 def latest_election(events: Sequence[Event]) -> ElectionExplanation | None:
-    """Explain the latest election, for `/why` and for the page. Return None if nobody has been elected."""
+    """Explain the latest election, for `/why` and for the web interface. Return None if nobody has been elected."""
     established = [event for event in events if isinstance(event, ev.RoleChanged) and event.state == "coordinator"]
     if not established:
         return None

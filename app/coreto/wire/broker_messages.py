@@ -25,7 +25,7 @@ class BackendMessage(msgspec.Struct, frozen=True, kw_only=True):
     """The fields that all messages between the broker and the servers have in common."""
 
     clock: int = 0
-    """The sender's Lamport value."""
+    """The sender's Lamport timestamp."""
     timestamp: float = 0.0
 
 

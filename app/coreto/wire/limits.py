@@ -23,10 +23,10 @@ REQUEST_ID_CHARACTERS = 64
 """Maximum characters of a request id."""
 
 CLOCK_MAX = 2**31
-"""Ignore a received Lamport value that is greater than this."""
+"""Ignore a received Lamport timestamp that is greater than this."""
 
 CLOCK_AHEAD_MAX = 10**6
-"""Ignore the Lamport value of a client or an external server that exceeds the role's own value by more than this."""
+"""Ignore the Lamport timestamp of a client or an external server that exceeds the role's clock by more than this."""
 
 HISTORY_ROWS_MAX = 500
 """Maximum messages in one `history` reply."""

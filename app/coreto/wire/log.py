@@ -267,7 +267,7 @@ class Batch(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def last_lamport(self) -> int:
-        """The Lamport value of the last entry."""
+        """The Lamport timestamp of the last entry."""
         return self.entries()[-1].lamport
 
     def entries(self) -> list[Entry]:

@@ -42,7 +42,7 @@ def service_of(raw: bytes) -> str:
 
 
 def stamp_of(raw: bytes) -> tuple[str, int]:
-    """Return the `service` and the Lamport value of a message, or an empty string and 0 if they are missing."""
+    """Return the `service` and the Lamport timestamp of a message, or an empty string and 0 if they are missing."""
     try:
         head = (_stamped_json_decoder if raw[:1] == b"{" else _stamped_decoder).decode(raw)
     except MALFORMED:

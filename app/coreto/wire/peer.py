@@ -36,7 +36,7 @@ class PeerMessage(msgspec.Struct, frozen=True, kw_only=True):
     incarnation: int = 0
     """Counts the starts of the sender."""
     clock: int = 0
-    """The sender's Lamport value."""
+    """The sender's Lamport timestamp."""
     timestamp: float = 0.0
     """The sender's application clock, in Unix seconds."""
 

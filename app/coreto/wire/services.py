@@ -456,7 +456,7 @@ class Incoming(msgspec.Struct, array_like=True):
     """The name of the service; `error` if there is no such service."""
     request: AnyRequest | Refused
     clock: int | None = None
-    """The sender's Lamport value, if it has sent a valid one."""
+    """The sender's Lamport timestamp, if it has sent a valid one."""
     id: str = ""
     """Chosen by the client, and the same in all retries of a write."""
     level: Level = "session"

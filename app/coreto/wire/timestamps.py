@@ -23,7 +23,7 @@ _MILLISECONDS_FROM = 1e11
 
 
 def read_clock(envelope: dict[Any, Any], data: dict[Any, Any]) -> int | None:
-    """Return the Lamport value of a request, or None if the value is missing or invalid."""
+    """Return the Lamport timestamp of a request, or None if the value is missing or invalid."""
     if "clock" in data:
         return as_clock(data["clock"])
     for source in (envelope, data):
@@ -34,7 +34,7 @@ def read_clock(envelope: dict[Any, Any], data: dict[Any, Any]) -> int | None:
 
 
 def as_clock(value: object) -> int | None:
-    """Convert a received value to a Lamport value; return None if the value is invalid."""
+    """Convert a received value to a Lamport timestamp; return None if the value is invalid."""
     if type(value) is int:  # and not a bool
         return value if 0 <= value <= CLOCK_MAX else None
     if isinstance(value, str) and len(value) <= _DIGITS_MAX and value.isascii() and value.isdigit():

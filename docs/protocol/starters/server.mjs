@@ -13,7 +13,7 @@ const usual = ["server-1", "tcp://127.0.0.1:5556", "tcp://127.0.0.1:5557", "tcp:
 const [name, broker, proxy, reference] = usual.map((word, place) => process.argv[place + 2] ?? word);
 const file = `${name}.log`;
 const ANSWER_MS = 2000; // a server that needs longer is taken for dead
-const CLOCK_MAX = 2 ** 31; // a greater Lamport value is a mistake, and would spoil ours for ever
+const CLOCK_MAX = 2 ** 31; // a greater Lamport timestamp is a mistake, and would spoil ours for ever
 const SYNC_EVERY = 10; // requests
 
 let [clock, offset] = [0, 0]; // Lamport's clock, and how far the coordinator's clock is ahead of this machine's (s)

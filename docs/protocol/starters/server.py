@@ -20,7 +20,7 @@ USUAL = ["server-1", "tcp://127.0.0.1:5556", "tcp://127.0.0.1:5557", "tcp://127.
 NAME, BROKER, PROXY, REFERENCE = sys.argv[1:] + USUAL[len(sys.argv) - 1 :]
 FILE = pathlib.Path(f"{NAME}.log")
 ANSWER_MS = 2000  # a server that needs longer is taken for dead
-CLOCK_MAX = 2**31  # a greater Lamport value is a mistake, and would spoil ours for ever
+CLOCK_MAX = 2**31  # a greater Lamport timestamp is a mistake, and would spoil ours for ever
 SYNC_EVERY = 10  # requests
 
 context = zmq.Context()

@@ -41,7 +41,7 @@ def main() -> None:
 
 
 def _frames(page: Page) -> Iterator[Frame]:
-    """Yield the healthy cluster, each step of the Election lens, and the cluster under its new coordinator."""
+    """Yield the healthy cluster, each step of the Election tab, and the cluster under its new coordinator."""
     page.wait_for_function("() => globalThis.coreto?.page.state.epoch")
     hold_animations(page)
     press(page, "e", " ")

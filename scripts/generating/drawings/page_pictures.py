@@ -45,7 +45,7 @@ def _take_all(folder: Path | None) -> None:
 
 
 def _scenes(page: Page, cluster: ShownCluster) -> Iterator[str]:
-    """Give a short lesson, and yield the name of each lens while it shows something."""
+    """Give a short lesson, and yield the name of each tab while it shows something."""
     page.wait_for_selector(".health.ok")
     page.click(".lesson-explore")
     page.fill("[name=name]", "ana")

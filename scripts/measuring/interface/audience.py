@@ -44,7 +44,7 @@ WRITE_SECONDS = 5.0
 RECEIVE_SECONDS = 30.0
 """Maximum wait until every phone has received the last message."""
 AGAIN_SECONDS, TRIES_MAX = 0.3, 200
-"""Seconds between two attempts to reach the page, and the maximum number of attempts."""
+"""Seconds between two attempts to reach the web interface, and the maximum number of attempts."""
 
 
 def main() -> int:
@@ -230,7 +230,7 @@ class _Crowd:
                 await asyncio.wait_for(self._over.wait(), WRITE_SECONDS)
 
     async def _run(self, session: aiohttp.ClientSession, tab: str, line: str) -> dict[str, Any]:
-        """Send a line; repeat it if the connection broke, as the page does."""
+        """Send a line; repeat it if the connection broke, as the web interface does."""
         url = f"http://{urlsplit(self._phones_at).netloc}/run"
         body = json.dumps({"line": line, "lang": "en", "number": token_hex(8)})
         for _try in range(TRIES_MAX):

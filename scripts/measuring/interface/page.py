@@ -40,7 +40,7 @@ from tests.support.ports import free_base_port
 HERE = Path(__file__).parent
 PHONE = tuple(loaded_by("phone.html"))
 PHONE_KB = 53
-"""Goal for the compressed size of the page for phones: less than half a second at 1 Mbit/s."""
+"""Goal for the compressed size of the web interface for phones: less than half a second at 1 Mbit/s."""
 PAGE = tuple(loaded_by("index.html"))
 PAGE_KB = 250
 HOUR_FRAMES = 36_000
@@ -86,7 +86,7 @@ def packed(names: list[str] | tuple[str, ...]) -> float:
 
 
 def start() -> bool:
-    """Measure what the page adds to the start of `coreto up`, in milliseconds."""
+    """Measure what the web interface adds to the start of `coreto up`, in milliseconds."""
     times: dict[str, list[float]] = {"": [], "--no-page": []}
     for number in range(2 * PAIRS + 2):
         for flag in list(times)[:: -1 if number % 2 else 1]:
@@ -101,8 +101,8 @@ def start() -> bool:
 
 
 def live() -> bool:
-    """Measure the time from opening the page to its first picture, and from an event to the screen, while a class
-    watches too."""
+    """Measure the time from opening the web interface to its first picture, and from an event to the screen, while a
+    class watches too."""
     with shown_cluster() as cluster:
         first = _browse(cluster.address, 1)
         with crowd(cluster, screens=40, phones=0):
@@ -216,7 +216,7 @@ def _flooded(folder: Path) -> tuple[Path, float]:
 
 def _browse(address: str, seconds: float) -> dict[str, float]:
     """Return what a real browser measures at an address, in milliseconds (see `watch.js`). `work` is the processor time
-    of the page for one picture, which depends less on other programs."""
+    of the web interface for one picture, which depends less on other programs."""
     with chromium() as browser:
         page = browser.new_page(viewport={"width": 1280, "height": 720})
         page.add_init_script(path=HERE / "watch.js")

@@ -15,7 +15,7 @@ from coreto.wire.log import Config, Entry, Epoch, Noop
 
 @pytest.fixture
 def connection():
-    """A log of 310 entries, whose Lamport values are their indexes. All batches but one have a single entry."""
+    """A log of 310 entries, whose Lamport timestamps are their indexes. All batches but one have a single entry."""
     with closing(sqlite3.connect(":memory:")) as connection:
         for statement in LOG_SCHEMA:
             connection.execute(statement)

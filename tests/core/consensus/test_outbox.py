@@ -1,4 +1,4 @@
-"""Messages of a server: Lamport values in the order of sending, and persist before speak (replication.md D1)."""
+"""Messages of a server: Lamport timestamps in the order of sending, and persist before speak (replication.md D1)."""
 
 import msgspec
 import pytest

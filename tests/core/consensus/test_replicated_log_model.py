@@ -14,8 +14,8 @@ GENESIS = config_of("a")
 
 
 class LogAgainstAList(RuleBasedStateMachine):
-    """`model` contains the epoch counter and Lamport value of each entry; `durable` contains those that are really on
-    disk."""
+    """`model` contains the epoch counter and Lamport timestamp of each entry; `durable` contains those that are really
+    on disk."""
 
     def __init__(self):
         super().__init__()

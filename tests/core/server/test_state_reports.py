@@ -1,4 +1,4 @@
-"""What a server reports about its log, for the page."""
+"""What a server reports about its log, for the web interface."""
 
 import pytest
 

@@ -181,5 +181,5 @@ class InnerMessages(Traffic):
 
 
 def _id_of(event: dict) -> str:
-    """A request for the reference's list has no id. Its Lamport value may also be that of another server's request."""
+    """A request for the reference's list has no id. Its Lamport timestamp may match another server's request."""
     return event.get("message") or f"{event['kind']} {event.get('stamp')}"

@@ -185,7 +185,7 @@ def test_restart_clears_an_injected_full_disk(room):
 
 
 def test_journal_records_a_manual_restart_of_a_halted_server(room):
-    """The page would show it as down for ever."""
+    """The web interface would show it as down for ever."""
     fill_disk(room, "away-2")
     room.roles["away-2"].end()
     wait_until(lambda: "away-2" not in room.states(), "it said goodbye")

@@ -149,7 +149,8 @@ class Machine:
             require(eventually(lambda: not self.runs), "no hang", f"{self.name} does not stop")
             self.mark_read()
         if self._viewer:
-            # The page's process outlives a kill for a moment, and a start that finds its port in use takes other ports.
+            # The web interface's process outlives a kill for a moment, and a start that finds its port in use takes
+            # other ports.
             eventually(lambda: self._hosts.inside(self._host, lambda: is_free("127.0.0.1", PAGE_PORT)))
             self._viewer.close()
             self._viewer = None

@@ -95,7 +95,7 @@ def _table(name, text, coordinator, servers, says_all_is_well):
 
 
 def read_statements(lab):
-    """Return what the page and the prompt of the first machine say."""
+    """Return what the web interface and the prompt of the first machine say."""
     lines = ["/status", "/why coordinator"]
     answers = [said for line in lines for said in answer_statements(line, lab.first.type(line))]
     return [*answers, *lab.first.read_page()]

@@ -90,7 +90,7 @@ def smallest_letters(page):
 
 
 def check_readable(page, key):
-    """A lens measures itself before it draws the rest, so wait for its last picture."""
+    """A tab measures itself before it draws the rest, so wait for its last picture."""
     page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
     assert unreadable_texts(page) == [], key
 

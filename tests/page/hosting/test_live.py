@@ -1,4 +1,4 @@
-"""The page of a running cluster, which is served by a process of its own."""
+"""The web interface of a running cluster, which is served by a process of its own."""
 
 import http.client
 import json

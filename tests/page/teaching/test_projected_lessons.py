@@ -41,7 +41,7 @@ CUT_TITLES = """(titles) => titles
 
 
 def show_card(page, folder, name, index, *, has_phones):
-    """Send the page what Coreto sends for a card."""
+    """Send the web interface what Coreto sends for a card."""
     versions = {lang: lesson for lang in LANGUAGES for lesson in shipped_lessons(lang) if lesson.name == name}
     classroom = Classroom(folder)
     presentation = classroom._presentations[name] = _Presentation(versions)
@@ -52,7 +52,7 @@ def show_card(page, folder, name, index, *, has_phones):
 
 
 def questions(page, folder, *, has_phones, lesson_count=None):
-    """Yield the name and the card of each question, while the page shows it for five servers without a majority."""
+    """Yield each question's name and card, while the web interface shows it for five servers without a majority."""
     assert "five-no-majority" in situations(page, "five")
     page.evaluate("() => { coreto.app.link.post = () => new Promise(() => {}); }")  # nobody plays a card's script
     for lesson in shipped_lessons("en")[:lesson_count]:

@@ -1,4 +1,4 @@
-"""Lessons on the page: the browser sends all moves so far with each request."""
+"""Lessons in the web interface: the browser sends all moves so far with each request."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Scenarios that run for the page, each in its own process."""
+"""Scenarios that run for the web interface, each in its own process."""
 
 import math
 

@@ -1,4 +1,4 @@
-"""The page beside a real cluster, used as a teacher does."""
+"""The web interface beside a real cluster, used as a teacher does."""
 
 import shutil
 import sqlite3
@@ -84,7 +84,7 @@ def test_three_steps_lead_from_a_message_to_an_election_and_the_log_matches_the_
     expect(page.locator(".log-grid")).to_contain_text("direct message")
     assert "segredo" not in page.inner_text("body")
     deadline = time.monotonic() + SECONDS
-    while True:  # the page follows the disks by a moment, and a copy may catch a write
+    while True:  # the web interface follows the disks by a moment, and a copy may catch a write
         try:
             check_log(log_on_screen(page), disks_of(shown, tmp_path))
             break

@@ -71,7 +71,7 @@ def test_older_frames_are_compressed():
 
 
 def test_new_browser_gets_the_latest_event_about_each_role_from_before_its_first_frame(monkeypatch):
-    """Later events would make the past on the page false."""
+    """Later events would make the past in the web interface false."""
     monkeypatch.setattr("coreto.page.timeline.feed.BLOCKS_MAX", 2)
     feed, decisions = Feed(), {1: 1, 2: 2, 150: 3}
     for number in range(1, RECENT_FRAMES + 2 * BLOCK_FRAMES + 1):

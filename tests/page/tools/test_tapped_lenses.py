@@ -1,4 +1,4 @@
-"""A tapped system's own election, clocks, Lamport values and copies, in a real browser."""
+"""A tapped system's own election, clocks, Lamport timestamps and copies, in a real browser."""
 
 import msgpack
 import pytest

@@ -1,4 +1,4 @@
-"""The page's web server with a fake chat, and requests to it."""
+"""The web interface's web server with a fake chat, and requests to it."""
 
 import http.client
 import json

@@ -1,4 +1,4 @@
-"""The files of the page: small, and complete without a network."""
+"""The files of the web interface: small, and complete without a network."""
 
 import re
 from typing import get_args

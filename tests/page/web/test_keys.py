@@ -1,4 +1,4 @@
-"""What each key of the page allows."""
+"""What each key of the web interface allows."""
 
 import asyncio
 from pathlib import Path

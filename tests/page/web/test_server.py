@@ -1,4 +1,4 @@
-"""Who gets what from the page's web server, without a browser."""
+"""Who gets what from the web interface's web server, without a browser."""
 
 import http.client
 import json

@@ -1,4 +1,4 @@
-"""Programs that were written for a compose file and break one demand: that demand is named, and no other."""
+"""Programs that were written for a compose file and break one requirement: that requirement is named, and no other."""
 
 import tomllib
 
@@ -38,7 +38,7 @@ FAULTY = (
     Student("client", "bot ends", {"C16": "bot-cycle"}, BOT),
     Student("reference", "lists-twice", {"R2": "list"}),
 )
-"""`expected` has the demand that each rule must name."""
+"""`expected` has the requirement that each rule must name."""
 PROPOSALS = {
     "wants-name": ("requests", "keys", {"name": "channel"}),
     "wants-success": ("replies", "success", "success"),
@@ -69,4 +69,4 @@ def test_program_with_one_defect_fails_exactly_that_requirement(checks, case):
         assert tomllib.loads(report.dialect)[table][key] == value
         assert not report.count("not reached") + report.count("no verdict"), story(
             report
-        )  # the check went on in that dialect
+        )  # the checker went on in that dialect

@@ -100,7 +100,7 @@ def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: S
     if page:
         sinks.append(page.record)
     cluster = Cluster(cluster_description(options), _outputs(fan_out(*sinks), page, notify))
-    shutdown = ExitStack()  # it closes the page first, and then stops the cluster
+    shutdown = ExitStack()  # it closes the web interface first, and then stops the cluster
     shutdown.callback(cluster.stop)
     if page:
         shutdown.callback(page.close)
@@ -108,8 +108,8 @@ def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: S
         if not cluster.take_folder():
             return _join_running_cluster(cluster.folder, command_line_options, script)
         if page:
-            # Open the page's port before the cluster starts. A program may wait until the broker answers, and then
-            # expect the page too.
+            # Open the web interface's port before the cluster starts. A program may wait until the broker answers, and
+            # then expect the web interface too.
             page.take_usual_port(cluster.description.addresses)
         try:
             progress_line.show(_("Starting …"))
@@ -188,7 +188,7 @@ def _serve(
 
 
 def _page_line(address: str, options: UpOptions) -> str:
-    """Return the line that tells the page's address.
+    """Return the line that tells the web interface's address.
 
     The address ends with the teacher's key. Many people may read the log of a service, so there the key is left out.
     """
@@ -202,7 +202,7 @@ def _page_line(address: str, options: UpOptions) -> str:
 
 
 def _open_page(page: LivePage, cluster: Cluster, options: UpOptions) -> str:
-    """Return the address of the page; without a port for it, the cluster goes on and the address is empty."""
+    """Return the address of the web interface; without a port for it, the cluster goes on and the address is empty."""
     try:
         address = page.open(cluster, cluster.description.addresses, cluster.description.owner, say)
     except OSError as error:

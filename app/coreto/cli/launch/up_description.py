@@ -60,7 +60,7 @@ def cluster_description(options: UpOptions) -> ClusterDescription:
         processes=options.processes,
         owner=own_secret(secret_file()),
         # `detailed` also records each message between the roles, which /why needs at the prompt. Without a prompt, that
-        # recording begins only when somebody opens the page.
+        # recording begins only when somebody opens the web interface.
         detailed=options.journal is not None or not options.no_repl,
         heartbeats=options.journal is not None,
         views=("text", "json") if options.json_view else ("text",),

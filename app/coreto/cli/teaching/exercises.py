@@ -237,7 +237,7 @@ class _Session:
         repeat_advice, page_advice = self._repeat_advice(), self._page_advice(explanation)
         if needs_digest(explanation, width):
             digest = Digest(explanation)
-            # The opening's last sentence already introduces the page's command.
+            # The opening's last sentence already introduces the web interface's command.
             _print(*digest.opening_lines(width), *page_advice[1:], "", *digest.closing_lines(width), *warnings)
             if repeat_advice:
                 _print("", *repeat_advice)

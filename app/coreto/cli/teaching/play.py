@@ -65,7 +65,7 @@ HELP = (
 def run_play(options: argparse.Namespace) -> int:
     """List the lessons, or play one until the user leaves."""
     if options.steered:
-        # The page has started this process, and plays the scripts through its pipes.
+        # The web interface has started this process, and plays the scripts through its pipes.
         serve(sys.stdin.buffer, sys.stdout.buffer)
         return DONE
     language = choose_language(options.lang, os.environ)

@@ -89,7 +89,7 @@ def run_run(options: argparse.Namespace) -> int:
     except ScenarioError as error:
         return _report_errors(error, as_json=options.json)
     if options.steered:
-        # The page has started this process.
+        # The web interface has started this process.
         return run_for_page(lambda recorder, sink: _run(scenario, options, sink))
     file = _picture_file(options)
     with tempfile.TemporaryDirectory(prefix="coreto-picture-") as folder:

@@ -27,7 +27,7 @@ def run_tour(options: argparse.Namespace) -> int:
     """Run the tour and print the verdict; return 0 for valid, 1 for invalid, 3 for unknown."""
     folder = Path(options.out or FOLDER)
     if options.steered:
-        # The page has started this process, and shows the tour.
+        # The web interface has started this process, and shows the tour.
         return run_for_page(lambda recorder, sink: _give_tour(options, folder, JournalNarrator(recorder), sink))
     narrator = Narrator(
         _discard if options.json else _write, fast=options.fast or options.json, columns=columns(sys.stdout)

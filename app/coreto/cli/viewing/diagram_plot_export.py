@@ -140,7 +140,7 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
 def _export(header: Header, events: Sequence[Event], options: argparse.Namespace) -> int:
     if options.format == "page":
         window = _window(events, options, whole_window(events))
-        # Only the end of the period applies: the page gets every event from the journal's beginning.
+        # Only the end of the period applies: the web interface gets every event from the journal's beginning.
         shown_events = between(events, -math.inf, window.until)
         warn_if_truncated(shown_events, say)
         return _write_parts(page_parts(shown_events, Path(options.files[0]).stem), Path(options.output or "-"))

@@ -33,7 +33,7 @@ def run_open(options: argparse.Namespace) -> int:
 
 
 def _serve_cluster(folder: Path) -> int:
-    """Serve the page of the cluster that has started this process, and talk to it through standard input and output."""
+    """Serve the web interface of the parent process's cluster, and talk to it through standard input and output."""
     gc.disable()  # the imports leave no garbage, and collections would take a tenth of their time
     # This entry makes `import ssl` fail. The process never speaks TLS, and with `ssl`, importing aiohttp would read all
     # of the system's certificates twice.

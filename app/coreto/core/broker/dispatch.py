@@ -614,7 +614,7 @@ class Dispatch:
         return [*self._writes.values(), *self._reads.values()]
 
     def _send_to_server(self, link: bytes, message: BackendMessage) -> None:
-        """Queue a message. It gets its Lamport value and its time only when it leaves."""
+        """Queue a message. It gets its Lamport timestamp and its time only when it leaves."""
 
         def make_effect(now: float) -> Effect:
             stamped = msgspec.structs.replace(message, clock=self._lamport.send(), timestamp=self._clock.read(now))

@@ -178,8 +178,8 @@ class Outbox:
         self._broker_answers = {}
 
     def publish(self, publication: Publication) -> None:
-        """Publish a chat message. It carries the Lamport value and the time of its log entry, so that it is the same
-        whichever coordinator publishes it. Our own Lamport clock still counts it as a send."""
+        """Publish a chat message. It carries the Lamport timestamp and the time of its log entry, so that it is the
+        same whichever coordinator publishes it. Our own Lamport clock still counts it as a send."""
         self._lamport.send()
         self._ready.append(lambda _now: Publish(*write_publication(publication)))
 
@@ -206,7 +206,7 @@ class Outbox:
         self._ready.append(Report(msgspec.structs.replace(event, cause=cause)))
 
     def emit(self, effect: Effect) -> None:
-        """Add an effect that needs no Lamport value, such as a new connection. A `Connect` also fills `peer_names`."""
+        """Add an effect that needs no Lamport timestamp, such as a connection. A `Connect` also fills `peer_names`."""
         if isinstance(effect, Connect) and effect.name and len(self.peer_names) < PEER_NAMES_MAX:
             self.peer_names[effect.replica] = effect.name
         self._ready.append(effect)
@@ -272,7 +272,7 @@ class Outbox:
         return not self._ready
 
     def take(self, now: float) -> Iterator[Effect]:
-        """Remove all effects, and yield them in order. Each message gets its Lamport value when it is yielded."""
+        """Remove all effects, and yield them in order. Each message gets its Lamport timestamp when it is yielded."""
         effects = self._ready
         self._ready = []
         return make_effects(effects, now)

@@ -387,12 +387,12 @@ class Replica:
         return self.coordinator_state.quorum_acked_seq > read_seq or self.log.voters == {self._me}
 
     def _append_entries(self, epoch: Epoch, now: float, bodies: Sequence[Noop | Command | Config]) -> None:
-        """The new entries share one timestamp, but each has its own Lamport value (replication.md §11)."""
+        """The new entries share one timestamp, but each has its own Lamport timestamp (replication.md §11)."""
         timestamp = self._clock.read(now)
         self.log.append(epoch, [Entry(self._next_lamport(), timestamp, body) for body in bodies])
 
     def _next_lamport(self) -> int:
-        """Return the Lamport value for a new entry. It is above that of the last entry, which may be inherited."""
+        """Return the Lamport timestamp for a new entry. It is above that of the last entry, which may be inherited."""
         lamport = self._lamport.send()
         if lamport <= self._last_entry_lamport:
             lamport = self._last_entry_lamport + 1

@@ -162,7 +162,7 @@ class Registry:
         return make_effects(effects, now)
 
     def _reply_maker(self, route: Route, incoming: Incoming, data: dict[str, Any]) -> EffectMaker:
-        """The reply gets its Lamport value and its time only when it leaves."""
+        """The reply gets its Lamport timestamp and its time only when it leaves."""
 
         def make_effect(now: float) -> Effect:
             body = write(incoming.shape, incoming.service, data, self._lamport.send(), self._clock.read(now))

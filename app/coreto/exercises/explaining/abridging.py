@@ -1,4 +1,4 @@
-"""Shortens the diagram of a failed run (a *counterexample*) for the terminal. The page and `--json` show more.
+"""Shortens the diagram of a failed run (a *counterexample*) for the terminal. The web interface and `--json` show more.
 
 `causes` has already chosen the steps that lead to the failure, but they may fill many screens. If the failure's summary
 (see `story`) has decisive events, the steps that it mentions are kept. Otherwise repeated steps are dropped, except for

@@ -1,4 +1,4 @@
-"""Puts a failed run of an exercise (a *counterexample*) into words. The terminal, the page and `--json` all show these.
+"""Puts an exercise's failed run (a *counterexample*) into words, for the terminal, the web interface and `--json`.
 
 `causes` has chosen the steps that lead to the failure. `tell` numbers them, and turns each into a `ToldStep`: its
 sentences, in the student's language. `notes` returns the sentences below the diagram.

@@ -1,6 +1,6 @@
 """The *digest* of a failure: the short form that replaces an explanation of more than four screens.
 
-It lists as many steps as fit, chosen by `ranking`. The page has all of the explanation's steps and notes.
+It lists as many steps as fit, chosen by `ranking`. The web interface has all of the explanation's steps and notes.
 """
 
 from __future__ import annotations

@@ -30,7 +30,7 @@ USERS_MAX = 2_000
 """Maximum users that the browser lists. Others can be reached by name."""
 TEXT_CHANNELS_MAX = 8
 TEXTS_MAX = 12
-"""The lenses get the latest `TEXTS_MAX` messages of this many channels: as many as the Log lens shows."""
+"""The tabs get the latest `TEXTS_MAX` messages of this many channels: as many as the Log tab shows."""
 HOME_CHANNEL = "geral"
 """The channel that a user who is in no other joins at login."""
 

@@ -44,7 +44,7 @@ from coreto.page.web.open_browser import open_browser
 from coreto.texts import _, language
 
 SHARE_SECONDS = 10.0
-"""Maximum wait until the page accepts phones."""
+"""Maximum wait until the web interface accepts phones."""
 WAKE_BYTES_MAX = 4096
 
 
@@ -52,13 +52,13 @@ class LivePage:
     """Collects events from the moment it is created, and serves the web interface from `open` to `close`."""
 
     def __init__(self, host_names: Sequence[str] = ()) -> None:
-        """`host_names`: other host names under which browsers may reach the page."""
+        """`host_names`: other host names under which browsers may reach the web interface."""
         self._host_names = tuple(host_names)
         self._keys = Keys()
         self._queue = EventQueue()
         self._sent_state_events: deque[Event] = deque(maxlen=STATE_EVENTS_MAX)
-        """The events that were sent to the page's process, except those about messages. If it crashes, the next one
-        gets them."""
+        """The events that were sent to the web interface's process, except those about messages. If it crashes, the
+        next one gets them."""
         self.record = self._queue.record
         self._closed = threading.Event()
         self._process: ChildProcess | None = None
@@ -79,8 +79,8 @@ class LivePage:
     ) -> str:
         """Start listening for browsers. Return the address for the user at this computer; its key allows everything.
 
-        If other computers can reach the cluster, they can also reach the page. `report_error` shows an error message
-        to the user.
+        If other computers can reach the cluster, they can also reach the web interface. `report_error` shows an error
+        message to the user.
         """
         self.take_usual_port(addresses)
         if not self._listeners:  # let the system choose one
@@ -92,7 +92,7 @@ class LivePage:
         self._report_error = report_error
         self._cluster = cluster
         self._setup = Setup(
-            # The sockets are filled in when the page's process is known.
+            # The sockets are filled in when the web interface's process is known.
             (),
             self._keys,
             public_host=addresses.advertised_host if addresses.is_open else "",
@@ -110,14 +110,14 @@ class LivePage:
         return self.address
 
     def show(self, lesson: str = "") -> str:
-        """Open the page in the browser on this computer, and return the address that was opened."""
+        """Open the web interface in the browser on this computer, and return the address that was opened."""
         address = f"{self.address}&lesson={quote(lesson)}" if lesson else self.address
-        self._wake()  # the page's process starts while the browser does
+        self._wake()  # the web interface's process starts while the browser does
         open_browser(address)
         return address
 
     def close(self) -> None:
-        """Stop the page's process, and close the port."""
+        """Stop the web interface's process, and close the port."""
         self._closed.set()
         if not self.address:
             self._close_ports()
@@ -140,10 +140,10 @@ class LivePage:
             listener.close()
 
     def offer(self, *, share: bool, lesson: str = "") -> dict[str, Any]:
-        """Open the page in the browser on this computer. With `share`, make it available to other computers instead.
+        """Open the web interface in this computer's browser. With `share`, open it to other computers instead.
 
-        Return the addresses of the page. With `share`, there are more: `phones` and the shorter `typed` allow only
-        chatting, and `screens` allows only watching. With `lesson`, the browser begins that lesson.
+        Return the addresses of the web interface. With `share`, there are more: `phones` and the shorter `typed` allow
+        only chatting, and `screens` allows only watching. With `lesson`, the browser begins that lesson.
         """
         if not self._thread.is_alive():
             raise RequestRefusedError("page_closed")
@@ -158,9 +158,9 @@ class LivePage:
         return {"address": self.address, "phones": answer["phone"], "typed": answer["typed"], "screens": watch_address}
 
     def _ask_to_share(self) -> dict[str, str]:
-        """Ask the web server to make the page available to other computers.
+        """Ask the web server to make the web interface available to other computers.
 
-        The request goes over HTTP, as a browser's does, so it also starts the page's process if none runs yet.
+        The request goes over HTTP, as a browser's does, so it also starts the web interface's process if none runs yet.
         """
         import http.client  # only a class needs it
 
@@ -185,7 +185,7 @@ class LivePage:
             self._wake_receiver.recv(WAKE_BYTES_MAX)
 
     def _serve(self) -> None:
-        """Start the page's process when a browser connects, and again after a crash."""
+        """Start the web interface's process when a browser connects, and again after a crash."""
         while True:
             self._wait_for_browser()
             if self._closed.is_set():
@@ -224,8 +224,8 @@ class LivePage:
         self._report_error(_(PAGE_CLOSED))
 
     def _run_process(self) -> str:
-        """Run the page's process, and send it the events that it requests, until the process ends or the page is
-        closed.
+        """Run the web interface's process, and send it the events that it requests, until the process ends or the web
+        interface is closed.
 
         Return how the process ended, or an empty string if it ended normally.
         """
@@ -247,7 +247,7 @@ class LivePage:
     def _answer_fetch(self, fetch: Fetch) -> list[Event]:
         for error_text in fetch.errors:
             self._report_error(error_text)
-        # If the page's process crashes while phones can reach it, the next one accepts them from the start.
+        # If the web interface's process crashes while phones can reach it, the next one accepts them from the start.
         self._setup = msgspec.structs.replace(self._setup, is_shared=fetch.is_shared)
         state_events, messages = self._queue.take()
         self._queue.takes_messages = fetch.messages

@@ -23,7 +23,7 @@ from coreto.net.tcp_ports import listening_socket
 from coreto.page.web.access_keys import Keys
 
 CONNECTIONS_MAX = 400
-"""Maximum connections to the page."""
+"""Maximum connections to the web interface."""
 STATE_EVENTS_MAX = 10_000
 MESSAGES_MAX = 5_000
 """Maximum events that wait for the next frame; the oldest are dropped first."""
@@ -45,7 +45,7 @@ class Setup(msgspec.Struct, frozen=True):
     is_shared: bool = False
     """Whether to accept phones from the start."""
     names: Sequence[str] = ()
-    """Other host names under which browsers may reach the page."""
+    """Other host names under which browsers may reach the web interface."""
 
 
 class Fetch(msgspec.Struct, frozen=True):
@@ -54,14 +54,14 @@ class Fetch(msgspec.Struct, frozen=True):
     messages: bool = False
     """Whether to include events about messages."""
     is_shared: bool = False
-    """Whether phones can reach the page."""
+    """Whether phones can reach the web interface."""
     errors: Sequence[str] = ()
     """Error messages for the user at the prompt."""
 
 
 @cache
 def _decoder() -> msgspec.json.Decoder[list[Event]]:
-    """Only the page's process needs it, and the cluster starts sooner without."""
+    """Only the web interface's process needs it, and the cluster starts sooner without."""
     return msgspec.json.Decoder(list[AnyEvent])
 
 

@@ -58,8 +58,8 @@ STOP_SECONDS = 2.0
 
 
 def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
-    """Serve the page of a running cluster until the cluster's process closes the pipes. `folder`: the cluster's data
-    folder."""
+    """Serve the web interface of a running cluster until the cluster's process closes the pipes. `folder`: the
+    cluster's data folder."""
     write_line(requests, os.getpid())
     if not (line := answers.readline()):
         return
@@ -164,7 +164,7 @@ class _EventSource:
         """Set when the cluster's process has closed the pipes."""
 
     def refresh(self, *, is_shared: bool = False) -> None:
-        """Pass the new events to the feed. `is_shared`: whether phones can reach the page."""
+        """Pass the new events to the feed. `is_shared`: whether phones can reach the web interface."""
         errors = [self.errors.popleft() for _ in range(len(self.errors))]
         with suppress(OSError):
             write_line(self._requests, Fetch(self._feed.is_read, is_shared, errors))
@@ -215,8 +215,8 @@ class Bots:
             bot.stop()
 
     def _listen_to_bots(self, client: Client) -> None:
-        """Receive the bots' messages until a user logs in, so that the page shows their delivery. Their contents are
-        ignored."""
+        """Receive the bots' messages until a user logs in, so that the web interface shows their delivery. Their
+        contents are ignored."""
         with connected_socket(self._context, zmq.SUB, self._proxy) as listener:
             listener.subscribe(BOTS_CHANNEL)
             for _poll in range(int(BOTS_SECONDS / LOGIN_POLL_SECONDS)):

@@ -261,7 +261,7 @@ class Classroom(ServerPart):
         return {}
 
     def _own_lessons(self) -> OwnLessons:
-        from coreto.page.teaching.own_lessons import OwnLessons  # many files, which the page does not need to open
+        from coreto.page.teaching.own_lessons import OwnLessons  # many files, not needed at startup
 
         return OwnLessons(self._folder)
 
@@ -422,7 +422,7 @@ async def _source_code(call: RouteCall) -> Answer:
 
 @cache
 def _built_in_plans() -> dict[str, dict[str, Plan]]:
-    """Return our lessons by language and name. They are read when first needed, so that the page opens faster."""
+    """Return our lessons by language and name. They are read on first use, so that the web interface opens faster."""
     from coreto.teaching.lesson_file import plans
     from coreto.teaching.manual import documents
 

@@ -23,7 +23,7 @@ from coreto.page.timeline.frames import EVENT_SECONDS, Frame, FrameBuilder, with
 from coreto.texts import _, speaking
 from coreto.wire.codec import MALFORMED
 
-if TYPE_CHECKING:  # only the child needs the simulator, and loading it would delay the page
+if TYPE_CHECKING:  # only the child needs the simulator, and loading it would delay the web interface
     from coreto.page.teaching.puzzle_games import PuzzleGames
     from coreto.simulator.script_player import Game, ScriptPlayer, Step
 
@@ -115,7 +115,7 @@ def answer(lessons: dict[str, ScriptPlayer], request_line: bytes, games: PuzzleG
     """Return the list of lessons, the steps of the lesson that the request names, or the boards of its puzzle.
 
     `steps` has only the steps that the browser does not have yet. `place` is the number of steps played so far, and
-    `count` the total number of steps. Each step has a `frame` for the lenses, and `story` is the text that is true
+    `count` the total number of steps. Each step has a `frame` for the tabs, and `story` is the text that is true
     now. If the request is invalid, return an `error`.
     """
     from coreto.page.teaching.puzzle_games import PuzzleGames, list_puzzles

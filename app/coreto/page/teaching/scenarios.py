@@ -59,7 +59,7 @@ class ScenarioProcess:
 @cache
 def list_scenarios(lang: str) -> list[dict[str, Any]]:
     """Return the tour and the built-in scenarios, with their texts in `lang`."""
-    from coreto.teaching.scenarios.reading import built_in  # many files, which the page does not need to open
+    from coreto.teaching.scenarios.reading import built_in  # many files, which the web interface does not need to open
 
     with speaking(lang):
         tour = {"name": TOUR, "title": _(TOUR_TITLE), "explanation": _(TOUR_EXPLANATION)}

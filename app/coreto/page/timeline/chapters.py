@@ -46,7 +46,7 @@ class Recording(msgspec.Struct, frozen=True):
     title: str
     chapters: list[Chapter]
     opening: int
-    """The index of the chapter at which the page opens: the first violation of a rule, or else the first fault."""
+    """The index of the chapter at which the web interface opens: the first rule violation, or else the first fault."""
     frames: int
 
 
@@ -68,7 +68,7 @@ def describe_recording(events: Sequence[Event], title: str, frame_count: int) ->
 
 
 def _describe_tapped(sorted_events: Sequence[Event], end: float, title: str, frame_count: int) -> Recording:
-    """The page opens at the first fault, or else at the end. If there are too many chapters, faults come first."""
+    """The web interface opens at the first fault, or else at the end. With too many chapters, faults come first."""
     # A kill is left out: the end of its container follows as an event of its own, and that one is the chapter.
     chapter_events = _chapter_events(
         [event for event in sorted_events if not (isinstance(event, ev.FaultChanged) and event.fault == "kill")]

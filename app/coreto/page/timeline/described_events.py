@@ -34,7 +34,7 @@ def with_description(event: Event) -> DescribedEvent:
         undo_command = fault_of(event).undo_command_for(event) if isinstance(event, ev.FaultChanged) else ""
         if isinstance(event, ev.Found):
             fields |= finding_details(event)
-    except Exception:  # of any kind: a journal may come from another program, and the page must go on
+    except Exception:  # of any kind: a journal may come from another program, and the web interface must go on
         return DescribedEvent(fields, dict.fromkeys(LANGUAGES, str(fields["event"])))
     return DescribedEvent(fields, sentences, undo_command)
 

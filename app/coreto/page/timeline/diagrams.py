@@ -44,7 +44,7 @@ def draw(events: Sequence[Event], kind: DrawingKind, since: float, until: float,
 def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[DrawingKind, list[dict[str, object]]]:
     """Draw the plots of a journal and a diagram for each chapter, because an exported page cannot draw them later.
 
-    Each picture has its SVG document in both languages, and the time from which the page shows it.
+    Each picture has its SVG document in both languages, and the time from which the web interface shows it.
     """
     from coreto.views.picture.draw import plot_svg, svg_of
     from coreto.views.picture.event_selection import (

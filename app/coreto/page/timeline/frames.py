@@ -68,7 +68,7 @@ class Sample(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     time: float
     stamp: int
-    """The Lamport value of the message, or 0 if the sample stands for several messages."""
+    """The Lamport timestamp of the message, or 0 if the sample stands for several messages."""
     first: int
     last: int
     """The first and the last log entry that the message contains or acknowledges, or 0 if there is none."""
@@ -108,7 +108,7 @@ class Frame(msgspec.Struct, frozen=True, omit_defaults=True):
     ways: list[MessageFlow]
     """The messages, counted by sender, receiver and kind."""
     clocks: dict[str, int]
-    """The newest Lamport value of each role that reported."""
+    """The newest Lamport timestamp of each role that reported."""
     applied: dict[str, int]
     """The latest log entry that each server has applied."""
     told: list[DescribedEvent]
@@ -311,8 +311,8 @@ def _count_message(event: Sent | Received, flow: MessageFlow) -> None:
 def with_own_times(events: Iterable[Event], after: float = 0.0) -> list[Event]:
     """Order events by time, and give each a time of its own that is later than `after`.
 
-    The page finds and orders events by their times, but in the simulator many events share one. The messages of a
-    tapped system keep theirs, because their payloads are looked up by them.
+    The web interface finds and orders events by their times, but in the simulator many events share one. The messages
+    of a tapped system keep theirs, because their payloads are looked up by them.
     """
     retimed_events: list[Event] = []
     for event in sorted(events, key=lambda event: event.time):

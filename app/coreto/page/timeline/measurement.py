@@ -154,7 +154,7 @@ def _measured_role(state: ClusterState, name: str, faults: FaultsInForce | None)
         has_lost_disk=name in state.lost_disks or (voter is not None and voter.is_rejoining),
         unfit_cause=state.unfit[name].cause if name in state.unfit else "",
     )
-    # A supervised server reports its log in events, so the page needs no `commit` for it.
+    # A supervised server reports its log in events, so the web interface needs no `commit` for it.
     is_reporting = name in state.programs
     if status := state.statuses.get(name):
         return msgspec.structs.replace(

@@ -38,7 +38,7 @@ class ProjectPage(TappedDetails):
         super().__init__()
         self._export = export
         self._feed = Feed(project.run.now)
-        # A feed keeps messages only while it is read, and a user who opens the page late wants the past too.
+        # A feed keeps messages only while it is read, and a user who opens the web interface late wants the past too.
         self._reader = self._feed.read()
         next(self._reader)
         keys = Keys()
@@ -54,7 +54,7 @@ class ProjectPage(TappedDetails):
         yield Route("GET", "/tap/export", "teach", self._send_export)
 
     def show(self) -> str:
-        """Open the page in the browser, and return its address."""
+        """Open the web interface in the browser, and return its address."""
         open_browser(self.address)
         return self.address
 

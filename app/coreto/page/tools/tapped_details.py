@@ -56,7 +56,7 @@ class TappedDetails(ServerPart):
         elif isinstance(event, Sent) and event.pattern:
             key = "messages"
             is_forwarded = event.forwarded or (event.pattern == "subscription" and event.role == "proxy")
-            # None if the message has no Lamport value; 0 if it has one, and that is 0.
+            # None if the message has no Lamport timestamp; 0 if it has one, and that is 0.
             stamp = event.stamp if event.stamp or event.stamp_field else None
             # The browser reads the fields of a row by position.
             row = (

@@ -36,7 +36,7 @@ class ShareRequest(msgspec.Struct):
 
     room: NetworkAccess | None = None
     """How other machines reach the cluster now. Only the cluster's own process sends it (`LivePage._ask_to_share`),
-    because it cannot answer the page's questions while it waits for the reply."""
+    because it cannot answer the web interface's questions while it waits for the reply."""
 
 
 class OpenRequest(msgspec.Struct):
@@ -120,7 +120,7 @@ class Invitation(ServerPart):
         request = call.body(ShareRequest)
         if self._share is None:
             raise StatusError(400)
-        # There is no cluster to ask, and the page is shared already.
+        # There is no cluster to ask, and the web interface is shared already.
         if self.control is None and self.host_and_port:
             return {"phone": self.phone, "typed": self.short_address}
         self.is_wanted = True

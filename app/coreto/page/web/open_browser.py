@@ -29,7 +29,7 @@ def open_browser(address: str) -> None:
 
 def _open_with_system_libraries(address: str) -> None:
     """Try the commands in BROWSER, then the usual ones. `webbrowser` would pass on our library path, and a browser
-    may not start with the packaged program's libraries."""
+    may not start with the standalone executable's libraries."""
     for command in filter(str.strip, (*os.environ.get("BROWSER", "").split(os.pathsep), *OPENERS)):
         with suppress(OSError, ValueError, subprocess.CalledProcessError):
             arguments = shlex.split(command if "%s" in command else f"{command} %s")

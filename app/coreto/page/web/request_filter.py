@@ -5,7 +5,8 @@
   computer is not our page.
 - Everything except static files and guide chapters needs a key (see `page.web.access_keys`), in a header that other
   sites cannot send.
-- Chat messages and names are JSON data. The page shows them as text, and its policy allows only its own scripts.
+- Chat messages and names are JSON data. The web interface shows them as text, and its policy allows only its own
+  scripts.
 """
 
 from __future__ import annotations

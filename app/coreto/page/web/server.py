@@ -100,9 +100,9 @@ class PageServer:
         on_first_teacher: Callable[[], None] = lambda: None,
         report_error: Callable[[str], None] = lambda sentence: None,
     ) -> None:
-        """`parts` add routes and updates. `host_names`: other names under which browsers may reach the page. `folder`
-        is where the messages of scenarios are kept. `refresh` is called before each frame, in another thread, and
-        passes the new events to `feed`. `on_first_teacher` is called when a teacher's page is opened for the first
+        """`parts` add routes and updates. `host_names`: other names under which browsers may reach the web interface.
+        `folder` is where the messages of scenarios are kept. `refresh` is called before each frame, in another thread,
+        and passes the new events to `feed`. `on_first_teacher` is called when a teacher's page is opened for the first
         time. `report_error` shows an error message to the user."""
         self._feed = feed
         self._keys = keys
@@ -154,11 +154,11 @@ class PageServer:
         old_feed.close()
 
     def allow(self, names: Iterable[str]) -> None:
-        """Answer browsers that reach the page under these host names too."""
+        """Answer browsers that reach the web interface under these host names too."""
         self._host_names.update(name.lower() for name in names)
 
     def share(self, host: str) -> str:
-        """Also serve the page to other computers, on this local address; return the address for phones.
+        """Also serve the web interface to other computers, on this local address; return the address for phones.
 
         Raise `OSError` if the local address cannot be bound. May be called from any thread.
         """
@@ -311,8 +311,8 @@ class PageServer:
         return await self._prompts.run(tab, call.access_level, request.line, request.lang, request.number, call.machine)
 
     async def _stream(self, request: web.Request) -> web.StreamResponse:
-        """Send the stream of a tab. It ends when the page switches to another cluster or scenario; the browser then
-        connects again."""
+        """Send the stream of a tab. It ends when the web interface switches to another cluster or scenario; the browser
+        then connects again."""
         from aiohttp import web
 
         from coreto.page.web.request_filter import HEADERS
@@ -351,8 +351,8 @@ class PageServer:
         return response
 
     def _updates_for_tab(self, call: RouteCall, tab: str, feed: Feed) -> Generator[bytes]:
-        """Yield the data that a tab has not received yet, in parts, until the page switches to another cluster or
-        scenario, or the server stops."""
+        """Yield the data that a tab has not received yet, in parts, until the web interface switches to another cluster
+        or scenario, or the server stops."""
         sources: list[Iterator[bytes]] = []
         first_line = b""
         if call.access_level != "chat":

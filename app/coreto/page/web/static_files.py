@@ -22,7 +22,7 @@ _NAME = re.compile(r"(?:[a-z]+/)?[a-z][a-z0-9_-]*\.([a-z]+)")
 
 
 def read_file(name: str) -> tuple[bytes, str] | None:
-    """Return the contents and the media type of a file such as `base/view.js`, or None if the page has no such file."""
+    """Return the contents and the media type of a file such as `base/view.js`, or None if there is no such file."""
     match = _NAME.fullmatch(name)
     if match is None or match[1] not in MEDIA_TYPES or not (FILES / name).is_file():
         return None

@@ -42,14 +42,14 @@ class ViewRoutes(ServerPart):
         self._is_live = is_live
         self._scripts = ProtocolScripts()
         self._files: dict[str, Content] = {}
-        """Each file is built and compressed once: a whole class loads the page at the same moment."""
+        """Each file is built and compressed once: a whole class loads the web interface at the same moment."""
         self._stopping: set[asyncio.Future[None]] = set()
         """The scenarios that are still being stopped, each in a thread."""
         self.scenario: scenarios.ScenarioProcess | None = None
 
     @property
     def feed(self) -> Feed:
-        """The frames that the page shows now."""
+        """The frames that the web interface shows now."""
         return self._feed if self.scenario is None else self.scenario.feed
 
     def show(self, feed: Feed) -> None:
@@ -143,7 +143,7 @@ async def _chapter(call: RouteCall) -> Answer:
 
 
 def _guide_text_module() -> ModuleType:
-    """Import the code for the guide only when it is needed, so that the page opens faster."""
+    """Import the code for the guide only when it is needed, so that the web interface opens faster."""
     from coreto.page.teaching import guide_text
 
     return guide_text

@@ -17,8 +17,8 @@ def summary_of(state: ClusterState) -> str:
 
 
 def line_of(state: ClusterState) -> str:
-    """Return one sentence that fits the page's header. The page's `texts/summary.js` has copies of some, for a moment
-    that no check describes, as in a recording."""
+    """Return one sentence that fits the web interface's header. The web interface's `texts/summary.js` has copies of
+    some, for a moment that no check describes, as in a recording."""
     if state.works_slowly and not state.loses_publications:
         return _("The chat works slowly.")  # scripts look for these words in the verdict of `status --json`
     match state.writes:

@@ -186,7 +186,7 @@ def _report_of(session: ChatSession, name_or_rank: str) -> SurveyedServer:
 @command("/members", N_("list voters and learners"), "/members", also="membros votantes", browser="watch")
 def _members(session: ChatSession) -> Rows:
     members = session.chat.members()
-    # The coordinator forgets a learner that is silent, but /status and the page still show it.
+    # The coordinator forgets a learner that is silent, but /status and the web interface still show it.
     silent_names = [name for name in session.cluster.state.learners if name not in members.names]
     return members_table(msgspec.structs.replace(members, learners=(*members.learners, *silent_names)))
 

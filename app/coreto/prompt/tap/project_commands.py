@@ -64,7 +64,7 @@ class TappedProject:
         self.save: Callable[[Path], list[str]] = lambda path: []
         """Writes the run to a file, and returns sentences about that."""
         self.show_page: Callable[[], str] | None = None
-        """Opens the page in the browser, and returns its address."""
+        """Opens the web interface in the browser, and returns its address."""
         self._messages: deque[Sent] = deque(maxlen=MESSAGES_KEPT)
         self._unreported_events: deque[Event] = deque(maxlen=NEWS_MAX)
         self._reported_findings: set[str] = set()
@@ -92,7 +92,7 @@ class TappedProject:
     def execute(self, line: str, *, only_faults: bool = False) -> Result:
         """Execute a line, with or without its slash; raise `ExplainedError` if it fails.
 
-        The page passes `only_faults`, which refuses all but `FAULT_COMMANDS`.
+        The web interface passes `only_faults`, which refuses all but `FAULT_COMMANDS`.
         """
         command_name, *rest = bare(line).removeprefix("/").split(maxsplit=1) or [""]
         command = BY_NAME.get(comparable(command_name))

@@ -118,7 +118,7 @@ def numbered_without_gaps(evidence: Evidence) -> Iterator[Finding]:
 
 
 def lamport_values_increase(evidence: Evidence) -> Iterator[Finding]:
-    """Within a channel, Lamport values always increase (Lamport 1978: if a happened before b, then C(a) < C(b))."""
+    """Within a channel, Lamport timestamps always increase (Lamport 1978: if a happened before b, then C(a) < C(b))."""
     for histories in evidence.histories.values():
         for rows in histories.values():
             sentence = N_("The message '{text}' comes after '{before}', but its Lamport timestamp is not greater.")
@@ -162,7 +162,7 @@ def histories_are_equal(evidence: Evidence) -> Iterator[Finding]:
 
 
 def logs_are_equal(evidence: Evidence) -> Iterator[Finding]:
-    """All logs on disk contain the same entries; epochs never decrease, and Lamport values increase."""
+    """All logs on disk contain the same entries; epochs never decrease, and Lamport timestamps increase."""
     if not evidence.logs:
         return
     (first, log), *others = evidence.logs.items()

@@ -53,7 +53,7 @@ class Trace(msgspec.Struct):
     programs: list[Program] = []
     rows: list[Row] = []
     encoded: Encoded | None = None
-    """The last request that a server has received, split up for the lens Bytes."""
+    """The last request that a server has received, split up for the Bytes tab."""
 
 
 class Experiment(ABC):

@@ -16,7 +16,7 @@ EXPERIMENTS: dict[str, type[Experiment]] = {"requests": Requests, "publications"
 
 
 def run_moves(lines: Sequence[str], later: Sequence[str] = ()) -> Trace:
-    """Play the moves in `lines`, such as `request ana s1 hi`, and return the trace that the page draws.
+    """Play the moves in `lines`, such as `request ana s1 hi`, and return the trace that the web interface draws.
 
     The moves in `later` are not played, but their programs already get a column in the diagram. Raise `UnreadableError`
     if a line is no move.

@@ -316,7 +316,7 @@ LINES_MAX = 14
 
 
 def message_lines(messages: Sequence[Received]) -> Iterator[str]:
-    """Yield a line for each message, with its seq, log index and Lamport value."""
+    """Yield a line for each message, with its seq, log index and Lamport timestamp."""
     for item in messages:
         yield _(
             "seq {seq}  entry {index}  Lamport {clock:>3}  {user}: {text}",
@@ -449,7 +449,7 @@ class JournalNarrator(Narrator):
     def show(self, lines: Iterable[str]) -> None:
         all_lines = tuple(lines)
         self._report(all_lines)
-        # Leave time to read the lines: the page shows them only until the next paragraph.
+        # Leave time to read the lines: the web interface shows them only until the next paragraph.
         self._wait(len(" ".join(all_lines).split()) / WORDS_PER_SECOND)
 
     def _report(self, lines: tuple[str, ...]) -> None:

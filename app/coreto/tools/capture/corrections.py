@@ -38,7 +38,7 @@ class Corrections(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The user's corrections from `check.toml`. Each field that is set overrides what Coreto inferred."""
 
     lamport: str | int | None = None
-    """The name or number of the field with the Lamport value; an empty string if there is none."""
+    """The name or number of the field with the Lamport timestamp; an empty string if there is none."""
     format: Literal["", "msgpack", "json", "protobuf", "cbor", "bson", "pickle", "text", "bytes"] = ""
     election_topic: str = "servers"
     coordinator_field: str | int = ""

@@ -22,7 +22,7 @@ from coreto.tools.capture.message import Host, WireMessage
 OUTSIDE = "cluster"
 """The role and the lane of events that belong to no host."""
 PATH_MAX = 300
-"""Maximum characters in the keys that lead to a Lamport value."""
+"""Maximum characters in the keys that lead to a Lamport timestamp."""
 
 
 class JournalWriter:
@@ -50,7 +50,7 @@ class JournalWriter:
         self._sink(msgspec.structs.replace(event, **envelope))
 
     def restart(self, host: Host) -> None:
-        """Begin a new run of a host: its Lamport values may be lower than before."""
+        """Begin a new run of a host: its Lamport timestamps may be lower than before."""
         self._runs[host.name] = self._runs.get(host.name, 0) + 1
 
     def host(self, host: Host, time: float) -> None:
@@ -83,7 +83,7 @@ class JournalWriter:
         is_traffic = message.pattern != "subscription"
         act = self._meaning.act(message) if is_traffic else ""
         stamp, stamp_field = self._stamp(message) if is_traffic else (0, "")
-        # The Lamport value is the sender's own clock only if the sender wrote the message.
+        # The Lamport timestamp is the sender's own clock only if the sender wrote the message.
         is_own = message.origin is None and sender.role not in ("broker", "proxy")
         shared_fields: dict[str, Any] = {
             "kind": self._kind(message) if is_traffic else message.kind,
@@ -125,7 +125,7 @@ class JournalWriter:
         return reply_kind or self._meaning.kind(message) or message.kind or message.pattern
 
     def _stamp(self, message: WireMessage) -> tuple[int, str]:
-        """Return the Lamport value, and the keys that lead to it in what is shown of the message."""
+        """Return the Lamport timestamp, and the keys that lead to it in what is shown of the message."""
         clock = self._meaning.clock(message)
         if clock is None or not isinstance(clock.value, int | float):
             return 0, ""

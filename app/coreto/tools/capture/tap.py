@@ -108,7 +108,7 @@ class Tap:
         self._hosts_with_unread: set[Host] | None = None
         """The cache of `_has_unread`; each check clears it."""
         self._stamped_count = 0
-        """The number of messages in which a Lamport value was found."""
+        """The number of messages in which a Lamport timestamp was found."""
         self._first_start = 0.0
         self._last_check_at = 0.0
         self._now = 0.0
@@ -276,7 +276,7 @@ class Tap:
         self._watchers.connecting.on_refused(flow, self._connections.now)
 
     def _on_own_message(self, message: WireMessage, direction: Direction) -> None:
-        """Take a message that its sender wrote itself: read its Lamport value, and report one that is too low.
+        """Take a message that its sender wrote itself: read its Lamport timestamp, and report one that is too low.
 
         It is too low if it is below the sender's last on this connection, or below that of a message that it had read.
         """

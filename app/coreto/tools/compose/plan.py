@@ -26,7 +26,7 @@ from coreto.tools.compose.engine_traits import EngineTraits
 from coreto.tools.compose.safety_checks import DEFAULT_NETWORK_MODES, KEPT, is_time_zone
 
 CONTAINERS_MAX = 25
-"""Maximum containers that a project starts with; the page has room for no more."""
+"""Maximum containers that a project starts with; the web interface has room for no more."""
 JOINED_MAX = 10
 """Maximum replicas that are added while it runs."""
 RUN_LABEL = "coreto.run"

@@ -174,7 +174,7 @@ class ProjectWatch:
             self._deliver_waiting()
             with self._lock:
                 self._observer.finish()
-        except Exception as error:  # of any kind: unreported, it would just leave the page frozen
+        except Exception as error:  # of any kind: unreported, it would just leave the web interface frozen
             self._finished.set()
             explain(error)  # logs an unexpected one
             self._on_lost(str(error) if isinstance(error, ComposeError) else repr(error))

@@ -74,7 +74,7 @@ def vector_clocks(history: History) -> list[dict[str, int]]:
 
 
 def without_decreasing_clocks(events: Sequence[Event]) -> list[Event]:
-    """Remove each Lamport value that is lower than an earlier one of the same role, unless the role restarted in
+    """Remove each Lamport timestamp that is lower than an earlier one of the same role, unless the role restarted in
     between. Older journals contain such values."""
     highest_clock: dict[str, int] = {}
     cleaned_events = []
@@ -86,11 +86,11 @@ def without_decreasing_clocks(events: Sequence[Event]) -> list[Event]:
 
 
 def with_textbook_clocks(history: History) -> History:
-    """Replace the Lamport values with those that Lamport's original rules give (1978, IR1 and IR2)."""
+    """Replace the Lamport timestamps with those that Lamport's original rules give (1978, IR1 and IR2)."""
     clock_by_lane: dict[str, int] = {}
     restamped_events: list[Event] = []
     for position, event in enumerate(history.events):
-        # An event without a Lamport value gets none, except a captured message (it has a `pattern`).
+        # An event without a Lamport timestamp gets none, except a captured message (it has a `pattern`).
         if not event.clock and not getattr(event, "pattern", ""):
             restamped_events.append(event)
             continue

@@ -50,7 +50,7 @@ LOST_ARROW_SHARE = 0.86
 """The arrow of a lost message ends after this share of its way."""
 MANY_LANES = 6
 CLOCK_WIDTH_MIN = 36.0
-"""Minimum space beside a dot for its Lamport value."""
+"""Minimum space beside a dot for its Lamport timestamp."""
 DOT_RADIUS = 3.6
 LABEL_GAP = 7.0
 """Distance between a dot and its label."""
@@ -71,7 +71,7 @@ class Grid(msgspec.Struct, frozen=True):
 
     lane_spacing: float
     clock_width: float
-    """Space beside a dot for its Lamport value."""
+    """Space beside a dot for its Lamport timestamp."""
     rows: tuple[float, ...]
     """The y coordinate of each row."""
 
@@ -253,7 +253,7 @@ def _category_colour(category: str) -> str:
 
 
 def _dot_labels(picture: Picture, grid: Grid) -> Iterator[Text]:
-    """Yield the labels and the Lamport values beside the dots."""
+    """Yield the labels and the Lamport timestamps beside the dots."""
     arrow_directions = _arrow_sides(picture.arrows)
     max_width = grid.lane_spacing - LABEL_GAP - grid.clock_width - 4
     for dot in picture.dots:

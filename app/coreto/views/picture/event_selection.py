@@ -51,7 +51,7 @@ class DiagramFilter(msgspec.Struct, frozen=True):
     """Only messages about publications in this channel or to this user; all messages if empty."""
     max_events: int = EVENTS_MAX
     by_the_book: bool = False
-    """Show the Lamport values that Lamport's own rules give, instead of the recorded ones."""
+    """Show the Lamport timestamps that Lamport's own rules give, instead of the recorded ones."""
 
 
 class Selection(msgspec.Struct, frozen=True):

@@ -59,7 +59,7 @@ DELIVERY_SENTENCES: dict[Delivery, str] = {
 PAYLOAD_CHARACTERS = 300
 """Maximum characters of a message's payload in the sentence of its arrow."""
 UNSTAMPED = N_("{message}: {source} → {target}")
-"""The sentence for a message without a Lamport value, such as an event that stands for several messages."""
+"""The sentence for a message without a Lamport timestamp, such as an event that stands for several messages."""
 
 
 def arrows_of(
@@ -99,7 +99,7 @@ def is_lost(event: Sent, seen_until: Mapping[str, float]) -> bool:
 
 
 def _arrow(sent: PlacedEvent, target: Cell, delivery: Delivery, lanes: Sequence[str], clock: int) -> Arrow:
-    """Return the arrow of a recorded send. `clock` is the receiver's Lamport value, or 0 if it is unknown."""
+    """Return the arrow of a recorded send. `clock` is the receiver's Lamport timestamp, or 0 if it is unknown."""
     message = sent.event
     assert isinstance(message, Sent)
     is_clock_known = bool(clock) or not message.pattern
@@ -159,7 +159,7 @@ LANE_ORDER = {"reference": 0, "server": 1, "broker": 2, "clients": 3, "client": 
 
 def lay_out(selection: Selection, title: str) -> Picture:
     events = selection.history.events
-    # A tapped system keeps its Lamport values: one that decreases is a mistake that its authors should see.
+    # A tapped system keeps its Lamport timestamps: one that decreases is a mistake that its authors should see.
     if not is_tapped(events):
         events = tuple(without_decreasing_clocks(events))
     selection = msgspec.structs.replace(selection, history=History(events, selection.history.send_position))

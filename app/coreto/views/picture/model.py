@@ -40,7 +40,7 @@ class Dot(msgspec.Struct, frozen=True, rename={"category": "sort"}):
     lane: int
     row: int
     clock: int
-    """The Lamport value of the event, or 0 if it is unknown."""
+    """The Lamport timestamp of the event, or 0 if it is unknown."""
     category: str
     """A key of `event_selection.CATEGORIES`, or `state_event`. It chooses the colour."""
     label: tuple[str, ...]

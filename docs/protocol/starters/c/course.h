@@ -11,7 +11,7 @@
 #include <unistd.h>
 #include <zmq.h>
 
-#define CLOCK_MAX 2147483648.0 /* a greater Lamport value is a mistake, and would spoil ours for ever */
+#define CLOCK_MAX 2147483648.0 /* a greater Lamport timestamp is a mistake, and would spoil ours for ever */
 
 static void *context;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* for the clocks, and what a server stores */

@@ -32,7 +32,7 @@ import (
 // Map is the data of a message.
 type Map = map[string]interface{}
 
-const clockMax = 1 << 31 // a greater Lamport value is a mistake, and would spoil ours for ever
+const clockMax = 1 << 31 // a greater Lamport timestamp is a mistake, and would spoil ours for ever
 
 var context = C.zmq_ctx_new()
 

@@ -8,7 +8,7 @@ import org.zeromq.ZMQ;
 
 /** What client and server share: requests in MessagePack through ZeroMQ. */
 class Course {
-    static final long CLOCK_MAX = 1L << 31; // a greater Lamport value is a mistake, and would spoil ours for ever
+    static final long CLOCK_MAX = 1L << 31; // a greater Lamport timestamp is a mistake, and would spoil ours for ever
     static final ObjectMapper messagePack = new ObjectMapper(new MessagePackFactory());
     static final ZMQ.Context context = ZMQ.context(1);
     static long lamport = 0;

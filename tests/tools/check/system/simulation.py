@@ -1,4 +1,4 @@
-"""Runs the small system without containers and in no time. The check gets its packets, as from a real engine."""
+"""Runs the small system without containers and in no time. The checker gets its packets, as from a real engine."""
 
 from collections import deque
 from functools import cache
@@ -59,7 +59,7 @@ class Net:
 
 
 class World:
-    """The containers, the broker and the proxy; and the `RunningSystem` of the check."""
+    """The containers, the broker and the proxy; and the `RunningSystem` of the checker."""
 
     def __init__(self, habits, edition, servers):
         self.habits, self.wire = habits, Wire()

@@ -1,4 +1,4 @@
-"""An `ok` says what it examined, one cause gives one question, and a correction weakens no demand."""
+"""An `ok` says what it examined, one cause gives one question, and a correction weakens no requirement."""
 
 import re
 
@@ -35,7 +35,7 @@ class BareAnswerToAnElection:
 
 
 class BareRefusal:
-    """Only the check asks for a channel that the servers refuse."""
+    """Only the checker asks for a channel that the servers refuse."""
 
     class Server:
         def answer(self, request):

@@ -1,4 +1,4 @@
-"""Effects count and not appearances, and what the check did is not charged to the group."""
+"""Effects count and not appearances, and what the checker did is not charged to the group."""
 
 import re
 from types import SimpleNamespace

@@ -1,5 +1,5 @@
 """Two collections of small systems: correct ones that differ in every way that the assignment allows, and ones that
-break one demand."""
+break one requirement."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""The check puts the coordinator's time forward, and watches the followers."""
+"""The checker puts the coordinator's time forward, and watches the followers."""
 
 import pytest
 

@@ -91,7 +91,7 @@ class Watchers:
             self.coordinators.on_message(message)
 
     def on_lower_stamp(self, code: str, message: WireMessage, before: int, after: int) -> None:
-        """Note a Lamport value below the last one on its connection, or below one that its sender had read."""
+        """Note a Lamport timestamp below the last one on its connection, or below one that its sender had read."""
         if message.sender_socket in ("ROUTER", "XPUB") and message.sender.has_one_port:
             return  # it may be a broker or a proxy, of which the capture shows one side
         key = Key(code, (message.sender, message.receiver))

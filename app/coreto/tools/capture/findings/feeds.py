@@ -121,7 +121,7 @@ class Feed:
 
     def follow_numbers(self, message: WireMessage) -> None:
         """Keep track of the numbers that rise with each publication. Stop following one that fails to rise, or that is
-        the Lamport value."""
+        the Lamport timestamp."""
         numbers = message.payload.numbers
         if not numbers:
             text = b" ".join(frame[:WORD_MAX] for frame in message.frames[:3])

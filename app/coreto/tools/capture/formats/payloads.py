@@ -71,7 +71,7 @@ class Payload:
         self.kind = kind
         """The word that says what the message is for, or an empty string."""
         self.stamp = 0
-        """Its Lamport value, read from the field that was taken for the clock when it was sent; or 0."""
+        """Its Lamport timestamp, read from the field that was taken for the clock when it was sent; or 0."""
         self.route = ""
         """The socket type and port over which it was first sent, such as `REQ:5555`. Fields without names are compared
         only within one route, because field 3 of another type of message means something else."""
@@ -97,7 +97,7 @@ class Payload:
 
     @property
     def numbers(self) -> dict[str, int]:
-        """The integers that could be Lamport values, by the key of their field."""
+        """The integers that could be Lamport timestamps, by the key of their field."""
         if self._numbers is None:
             numbers: dict[str, int] = {}
             self._numbers = numbers

@@ -79,7 +79,7 @@ def server_names(
 
 def _registered_names(reference_requests: Sequence[Exchange]) -> dict[str, Host]:
     """Return the texts in a server's first request to the reference that no other server sends."""
-    # The check repeats a server's request, with that server's name in it.
+    # The checker repeats a server's request, with that server's name in it.
     reference_requests = [exchange for exchange in reference_requests if exchange.wire.sender.name != VISITOR]
     senders_by_text: dict[str, Counter[Host]] = defaultdict(Counter)
     for exchange in reference_requests:

@@ -73,7 +73,7 @@ class Counters:
 
 
 def _count_rises(sample: Sequence[Exchange]) -> dict[_Field, Counter[bool]]:
-    """Count for each field how often it rose between two messages of a host, and how often it did not. The check's
+    """Count for each field how often it rose between two messages of a host, and how often it did not. The checker's
     own messages are left out: it writes its clock into the field that it takes for one."""
     wires = [
         wire for exchange in sample for wire in (exchange.wire, exchange.reply) if wire and wire.author.name != VISITOR

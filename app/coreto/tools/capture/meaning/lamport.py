@@ -80,7 +80,7 @@ class LamportField:
         return sorted({key for keys in self._choice.values() for key in keys})
 
     def read(self, payload: Payload) -> Stamp | None:
-        """Return the Lamport value of a message, or None if it has none."""
+        """Return the Lamport timestamp of a message, or None if it has none."""
         for key in _keys_for(self._choice, payload.route):
             if (value := payload.number(key)) is not None:
                 self.was_found = True
@@ -88,7 +88,7 @@ class LamportField:
         return None
 
     def is_above(self, earlier: Payload, later: Payload, later_stamp: Stamp) -> bool:
-        """Whether the Lamport value of `earlier` is certainly greater than `later_stamp`, that of `later`.
+        """Whether the Lamport timestamp of `earlier` is certainly greater than `later_stamp`, that of `later`.
 
         The answer is no if the two fields are nested to different depths: the deeper one may belong to a message that
         is only quoted, as in a history. The field `data`, in which the course's messages have their values, is not

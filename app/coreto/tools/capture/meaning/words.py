@@ -41,7 +41,7 @@ DIRECTIONS = ("request", "req", "response", "reply", "rep", "res", "requisicao",
 _PRIVATE = r"privad|private|diret|direct|\b(dm|pm|msg)\b|usu[áa]rio|user|\bmessage <"
 
 LIST_REQUESTS = ("list", "listar", "list_servers", "lista", "listar_servidores", "servers", "get_list", "get_servers")
-"""The kinds that the check tries when it asks a reference for its list of servers, and has seen no server do so."""
+"""The kinds that the checker tries when it asks a reference for its list of servers, and has seen no server do so."""
 
 _TRAFFIC_WORDS = {
     # Kinds of requests.

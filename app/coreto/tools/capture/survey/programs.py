@@ -34,7 +34,7 @@ VOTES_SURE = 3
 """This many votes are stronger evidence than an equal name. Fewer votes are used only after names, ports and times."""
 CONFLICTS_SHARE = 0.15
 """Two sockets have different clocks if more than this share of their messages conflict (see `ObservedSocket`). A few
-conflicts prove nothing, because the threads of one program may send their Lamport values out of order."""
+conflicts prove nothing, because the threads of one program may send their Lamport timestamps out of order."""
 TOGETHER_MAX = 40
 """More sockets than this at one moment are not those of one program."""
 
@@ -178,8 +178,8 @@ class _SocketJoiner:
         """Join each socket with the one for which it has clearly voted, the surest pairs first."""
         pairs = []
         for socket in self._sockets:
-            # A server's socket and the client that got its reply have seen the same Lamport value, so they get the same
-            # votes. The bonus of 0.1 decides for the server's.
+            # A server's socket and the client that got its reply have seen the same Lamport timestamp, so they get the
+            # same votes. The bonus of 0.1 decides for the server's.
             scores = {
                 other: votes / socket.ballots + 0.1 * (other.has_replied or other.owes_reply)
                 for other, votes in socket.votes.items()
@@ -460,6 +460,6 @@ def _overlap(socket: ObservedSocket, other: ObservedSocket) -> bool:
 
 
 def _clocks_conflict(socket: ObservedSocket, other: ObservedSocket) -> bool:
-    """Whether their Lamport values cannot come from one clock."""
+    """Whether their Lamport timestamps cannot come from one clock."""
     conflicts = socket.conflicts[other] + other.conflicts[socket]
     return conflicts > CONFLICTS_SHARE * min(socket.sent, other.sent, 2 * TOGETHER_MAX)

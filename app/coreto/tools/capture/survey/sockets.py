@@ -68,12 +68,12 @@ class ObservedSocket:
     """How many of its messages could vote."""
     votes: Counter[ObservedSocket] = field(default_factory=Counter)
     conflicts: Counter[ObservedSocket] = field(default_factory=Counter)
-    """How often another socket had already sent the Lamport value of one of its messages."""
+    """How often another socket had already sent the Lamport timestamp of one of its messages."""
     in_other_programs: set[ObservedSocket] = field(default_factory=set)
     relays: set[ObservedSocket] = field(default_factory=set)
     """The sockets whose messages it passes on, or that pass on its messages."""
     stamp_sent: int = -1
-    """The Lamport value that it last sent, or -1."""
+    """The Lamport timestamp that it last sent, or -1."""
     stamp_known: int = -1
     """That value, or a higher one that it has received since."""
     last_time: float = 0.0
@@ -231,7 +231,7 @@ class SocketSurvey:
         self._mark_active(sender, message)
 
     def _vote(self, message: WireMessage, sender: ObservedSocket, stamp: int) -> None:
-        """Let a message vote for the sockets whose work it seems to continue. `stamp` is its Lamport value, or -1."""
+        """Let a message vote for the sockets whose work it seems to continue. `stamp`: its Lamport timestamp or -1."""
         others = [
             other
             for other in self._active
@@ -256,8 +256,9 @@ class SocketSurvey:
         elif message.pattern == "reply":
             return
         else:
-            # Without a Lamport value, vote for the socket that is serving a request, or has just done so. A listening
-            # socket counts only for a publication: a client may ask at the very moment at which it answers another.
+            # Without a Lamport timestamp, vote for the socket that is serving a request, or has just done so. A
+            # listening socket counts only for a publication: a client may ask at the very moment at which it answers
+            # another.
             others = [other for other in others if message.pattern == "publication" or not other.listens]
             idle_seconds = {
                 other: 0.0 if other.owes_reply else message.time - other.last_time

@@ -38,7 +38,7 @@ class Codec:
         return self.write(self.arrange(self.spell(message)))
 
     def unpack(self, frames):
-        """Only the check's requests need this: the world hands over the others as they were sent."""
+        """Only the checker's requests need this: the world hands over the others as they were sent."""
         fields = {self.our_keys.get(key, key): value for key, value in self.flatten(self.read(frames)).items()}
         return fields | {"op": self.our_values.get(fields["op"], fields["op"])}
 

@@ -21,7 +21,7 @@ for _module in pkgutil.iter_modules(sets.__path__):
     importlib.import_module(f"{sets.__name__}.{_module.name}")
 
 PART_OF_2025 = {1: 1, 2: 2, 3: 4, 4: 4, 5: 5}
-"""The part of the 2025 assignment that has the demands of a part of 2026."""
+"""The part of the 2025 assignment that has the requirements of a part of 2026."""
 OPEN = ("no verdict", "not reached")
 
 
@@ -97,7 +97,7 @@ def _mixed(base, variations, *kinds, between=()):
 
 
 def recording_of(case):
-    """Run the steps of the check on a system."""
+    """Run the steps of the checker on a system."""
     chance, edition = random.Random(case.seed), small_edition(case.edition, case.part)
     everything = [*([case.removal] if case.removal else []), *case.disguises]
     is_old = case.edition == "2025"

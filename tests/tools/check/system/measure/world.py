@@ -1,4 +1,4 @@
-"""Containers, broker, proxy and network, in no time. The check gets packets, logs and files, as from a real engine."""
+"""Containers, broker, proxy and network, in no time. The checker gets packets, logs and files as from a real engine."""
 
 import heapq
 import re
@@ -15,7 +15,7 @@ BEGAN, PACKET_SECONDS, TIMEOUT_SECONDS = 1_800_000_000.0, 0.0005, 1.0
 LATE_COUNT = 7
 """A late removal begins when a program has answered or sent this many requests."""
 POLL_SECONDS = 4.0
-"""The check's pauses between two readings last at least this long, as on a busy computer. That saves processor time."""
+"""The checker's pauses between two readings last at least this long, as on a busy computer. That saves CPU time."""
 
 _HEADER = struct.pack("<IHHiIII", 0xA1B2C3D4, 2, 4, 0, 0, 1 << 18, 101)
 _RECORD, _PACKET = struct.Struct("<IIII"), struct.Struct("!BBHHHBBH4s4sHHIIBBHI")
@@ -288,7 +288,7 @@ class World:
         self.packets.clear()
         self.recording.tick(self.time)
 
-    # The `RunningSystem` of the check.
+    # The `RunningSystem` of the checker.
 
     def sleep(self, seconds):
         end = self.time + (seconds if seconds < 0.2 else max(seconds, POLL_SECONDS))

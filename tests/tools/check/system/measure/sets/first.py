@@ -123,7 +123,7 @@ class OneString:
 
 @disguise(group="layout", without="IsoTimes TimeOfDay", **NEW)
 class Protobuf:
-    """Protobuf, whose .proto file the check does not find."""
+    """Protobuf, whose .proto file the checker does not find."""
 
     class Codec(codec.Protobuf):
         pass

@@ -1,4 +1,4 @@
-"""Disguises and removals written from the texts of the assignment alone, without a look at the check."""
+"""Disguises and removals written from the texts of the assignment alone, without a look at the checker."""
 
 import gzip
 import json
