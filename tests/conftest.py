@@ -1,6 +1,7 @@
 """Fixtures of the tests that run the program."""
 
 import gc
+import io
 import itertools
 import os
 import signal
@@ -269,9 +270,11 @@ def subscribe(cluster: Cluster, context: Context, client: PlainClient) -> Iterat
 
 
 @pytest.fixture
-def run_cli(capsys):
-    """Runs a command in this process, which is faster than a new interpreter."""
+def run_cli(capsys, monkeypatch):
+    """Runs a command in this process, which is faster than a new interpreter. Its input is empty."""
     from coreto.cli import main
+
+    monkeypatch.setattr(sys, "stdin", io.StringIO())  # reading pytest's stand-in would crash the command
 
     def run_cli(*words):
         try:
