@@ -1,4 +1,4 @@
-"""Measures a whole class on one laptop. Run by `scripts/measure class`, as root; PROGRAM=FILE tests a packaged program.
+"""Measures a whole class on one laptop. Run by `scripts/measure class`, as root; PROGRAM=FILE tests an executable.
 
 The students have ten channels with 150 unread messages each. One uses Chromium, and the others run the web chat's
 client code in Node. Five bots and five plain REQ clients write too.

@@ -7,7 +7,7 @@
  * @property {"send" | "receive" | "local"} type
  * @property {string} message the id of the send, for a receipt
  * @property {string} label
- * @property {number} stamp the Lamport value that the real message carried, or 0
+ * @property {number} stamp the Lamport timestamp that the real message carried, or 0
  * @property {number} [time] Unix seconds
  * @property {import("./types.js").Entry} [entry] of the log, for an event of a person
  * @property {boolean} [isAssumed] for a receipt that nobody has reported

@@ -39,7 +39,7 @@
  * @property {number} index
  * @property {number} epoch
  * @property {string} owner the server whose epoch this is
- * @property {number} stamp its Lamport value
+ * @property {number} stamp its Lamport timestamp
  * @property {string} kind
  * @property {string} user
  * @property {string} topic a channel, or the receiver of a direct message
