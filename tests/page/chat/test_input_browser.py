@@ -196,3 +196,19 @@ def test_code_that_an_earlier_release_saved_still_logs_in(browser, room):
     with windows(browser) as window, Client(cluster.broker) as client:
         storage = {"user": "vera", "code vera": client.protect("vera")}
         window(phones, before=with_storage(storage)).say("voltei")
+
+
+def test_reload_returns_to_the_chat_tab_where_typing_injects_no_fault(browser, room):
+    cluster, _phones = room
+    with windows(browser) as window:
+        prof = window(cluster.address, PROJECTOR)
+        prof.page.click("[data-tab=chat]")
+        prof.enter("profa").page.reload()
+        prof.is_in("# geral")
+        prof.page.keyboard.type("15 minutes left")
+        expect(prof.page.locator(EDITOR)).to_have_value("15 minutes left")
+        prof.page.click("[data-tab=log]")
+        expect(prof.page.locator(".chat")).to_have_count(0)
+        prof.page.reload()
+        expect(prof.page.locator("[data-tab=chat]")).to_be_visible()
+        expect(prof.page.locator(".chat")).to_have_count(0)

@@ -91,7 +91,6 @@ class Phone:
 
     def reload(self):
         self.page.reload()
-        self._show_chat()
         self._wait(IS_READY)
 
     def log_in(self, user):

@@ -1,6 +1,7 @@
 // Puts the chat and the code for phones into the frame of the page.
 
 import { Dialog } from "../base/dialog.js";
+import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { html, useLayoutEffect } from "../base/view.js";
 import { app, page, rememberMessage } from "../frame/app.js";
 import { addKey, addListener, addPanel, addTab } from "../frame/registry.js";
@@ -18,14 +19,20 @@ import { HOME, Talk } from "./talk.js";
 export const talk = new Talk((path, data) => app.link.post(path, data), () => app.draw());
 talk.onCalled = () => ring(talk);
 
+const IS_SHOWN = "chat shown";
+// After a reload the user goes on typing, and in any other tab those keys would inject faults.
+if (keptInTab(IS_SHOWN)) page.tab = "chat";
+
 /** When the chat is shown again, perhaps on a projector, it does not show a direct chat. */
 function onLeave() {
+  keepInTab(IS_SHOWN, "");
   talk.sheet = null;
   talk.concealDirectChat();
 }
 
 function View() {
   useLayoutEffect(() => {
+    keepInTab(IS_SHOWN, "yes");
     if (isDirect(talk.place)) talk.concealDirectChat(); // a slow /join has finished while another tab was shown
     return onLeave;
   }, []);
