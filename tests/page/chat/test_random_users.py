@@ -14,6 +14,7 @@ PAST_FAILURES = [
     ("teacher", "choose red; draft; delete red; choose @bia; other_tab; choose @bia; send"),
     ("phone", "refused_switch; choose geral; network; join @bia; draft; choose blue; network; choose geral; send"),
     ("prompt", "refused_switch; choose red; delete red; send; choose geral; network; send; logout"),
+    ("prompt", "choose @bia; slip typo; send; slip nobody; send"),
 ]
 
 

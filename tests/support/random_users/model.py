@@ -79,7 +79,9 @@ class Lesson:
 
     def slip(self, kind):
         self._command(SLIPS[kind])
-        self.chosen, self.is_open = None, False
+        # If the slip names the conversation that is chosen already, text still belongs there, but may be held back.
+        is_same_choice = self.chosen == "@bia" and "bia" in SLIPS[kind]
+        self.chosen, self.is_open = self.chosen if is_same_choice else None, False
 
     def typo(self, kind):
         self._command(TYPOS[kind])
