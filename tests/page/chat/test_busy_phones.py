@@ -50,8 +50,8 @@ def test_resends_during_an_outage_do_not_lengthen_the_pause_after_an_error():
     assert phone("pauseAfterReset", 0.5, 4) == 300
 
 
-@pytest.mark.parametrize(("chance", "pauses"), [(0, [800, 1200, 1760]), (1, [1200, 1800, 2640])])
-def test_copies_of_a_message_back_off_with_jitter_but_stay_under_three_seconds(chance, pauses):
+@pytest.mark.parametrize(("chance", "pauses"), [(0, [800, 1040, 1280]), (1, [1200, 1560, 1920])])
+def test_copies_of_a_message_back_off_with_jitter_but_stay_under_two_seconds(chance, pauses):
     assert phone("silence", chance, 0)["pauses"] == [*pauses, pauses[-1], pauses[-1]]
 
 

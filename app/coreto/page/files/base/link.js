@@ -8,7 +8,7 @@ const SEND_MS = 60_000; // how long a request is repeated; Coreto remembers its 
 const SILENCE_MS = 10_000; // Coreto writes at least every 3 s; without a network, a stream stays open and silent
 const OUTAGE_MS = 3500; // a stream that has been silent for this long suggests a network outage
 // Mean pauses before the next copy of a message during an outage. The last one decides how soon a phone recovers.
-const RESEND_MS = [1000, 1500, 2200];
+const RESEND_MS = [1000, 1300, 1600];
 const RESEND_JITTER = 0.2;
 const UNREACHABLE = [502, 503, 504]; // from a proxy, or from Coreto with too many connections
 
