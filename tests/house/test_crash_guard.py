@@ -21,6 +21,7 @@ pytestmark = pytest.mark.processes
 ROOT = Path(__file__).parents[2]
 SUITE = """
 import os, subprocess, sys, pytest
+from coreto.net.crash_log import log_crash
 from coreto.net.threads import ThreadGroup
 
 def crash_thread():
@@ -44,6 +45,10 @@ def test_teardown(crashing_teardown):
 @pytest.mark.expects_crash("KeyError")
 def test_declared():
     crash_thread()
+
+@pytest.mark.expects_crash("KeyError")
+def test_declared_in_a_task_group():
+    log_crash(ExceptionGroup("tasks", [KeyError()]))
 
 @pytest.mark.expects_crash("ValueError")
 def test_other_type_declared():

@@ -80,7 +80,7 @@ def log_crash(error: BaseException) -> str:
         import logging  # loading it would slow down every start
 
         record = "\n".join([f"thread {threading.current_thread().name}; {_versions()}", *_tracebacks(error)])
-        report_to_watcher(type(error).__name__, record)
+        report_to_watcher(type(_unwrapped(error)).__name__, record)
         if _find_file is None:
             logging.getLogger(LOGGER).error(record)
             return ""
@@ -89,6 +89,13 @@ def log_crash(error: BaseException) -> str:
     except OSError as problem:
         return _("The details could not be saved ({reason}).", reason=problem.strerror or problem)
     return _("Details: {file}", file=file)
+
+
+def _unwrapped(error: BaseException) -> BaseException:
+    """Return the exception inside a group that has only one, as an `asyncio.TaskGroup` raises it."""
+    while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:
+        error = error.exceptions[0]
+    return error
 
 
 def report_to_watcher(error_type: str, record: str) -> None:
