@@ -308,6 +308,15 @@ def wait_until_more_is_fetched_than_the_queue_holds(nats):
     wait_until(lambda: nats.highest_fetched > 2 * nats_api.FETCHED_MAX, "the link has to wait")
 
 
+def test_idle_link_fetches_only_when_the_stream_has_a_newer_message(nats, context):
+    """A fetch that crosses an append downloads the message that NATS also publishes."""
+    with linked(context) as (link, _socket):
+        wait_until(lambda: nats.call_counts["stream_info"] > 20, "the link has been idle")
+        assert nats.call_counts["get_msg"] == 1  # after connecting
+        nats.bodies = bodies(1)
+        assert received(link, StreamMessage) == messages(1)
+
+
 def test_slow_server_gets_every_message(nats, context):
     nats.bodies = bodies(len(LOG))
     with linked(context) as (link, _socket):

@@ -1,7 +1,7 @@
 """A NATS server in memory, for failures that a real one cannot be made to have at a chosen moment."""
 
 import asyncio
-from collections import defaultdict
+from collections import Counter, defaultdict
 from types import SimpleNamespace
 from urllib.parse import urlparse
 
@@ -31,10 +31,12 @@ class FakeNats:
         self.announced_urls = []
         self.failures = defaultdict(list)
         """By the name of a method: the errors that its next calls raise."""
+        self.call_counts = Counter()
         self.connections = []
         self.highest_fetched = 0
 
     def fail_if_planned(self, method):
+        self.call_counts[method] += 1
         if self.failures[method]:
             raise self.failures[method].pop(0)
 

@@ -295,7 +295,10 @@ class StreamLink:
             try:
                 message = await subscription.next_msg(SHORT_PAUSE_SECONDS if is_behind else QUIET_SECONDS)
             except TimeoutError:
-                if not is_behind:  # the next message may be on its way, and a fetch would bring a second copy
+                # The next message may be on its way to NATS or to us, and a fetch would bring a second copy.
+                if not is_behind:
+                    if await self._is_up_to_date(connection):
+                        continue
                     await connection.wait_for_queued()
                 if subscription.pending_msgs:
                     continue
@@ -308,6 +311,14 @@ class StreamLink:
             if seq == expected_seq:  # a lower one has been delivered already
                 behind_until = 0.0
                 await self._deliver(to_server, message.data)
+
+    async def _is_up_to_date(self, connection: PatientClient) -> bool:
+        """Whether NATS confirms promptly that it has no newer message."""
+        try:
+            info = await connection.jetstream(timeout=STORE_SECONDS).stream_info(self._name)
+        except NATS_ERRORS:
+            return False
+        return info.state.last_seq <= self._delivered_seq
 
     async def _fetch_missed(self, stream: JetStreamContext, subscription: Subscription, to_server: Socket) -> None:
         """Fetch the messages that this server has missed, and pass them to the server's thread."""
