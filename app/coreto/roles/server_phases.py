@@ -197,8 +197,7 @@ class Serving:
             node.berkeley.on_external_reply(number, data, now)
         # Everything has been handed in. Let the node check its timers and decide, then do what it asks for.
         node.tick(now)
-        if node.requests.read_count:
-            node.requests.read_queue.is_cpu_contended = sockets.turn_taker.is_contended
+        node.requests.read_queue.is_cpu_contended = sockets.turn_taker.is_contended
         node.flush(now)
         self._perform_all(now)
         check_interval = FILES_SECONDS if self._has_written else IDLE_FILES_SECONDS

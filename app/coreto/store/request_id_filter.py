@@ -25,8 +25,8 @@ FILTER_BITS = 1 << 22
 """The size of the filter for one range of log indexes."""
 RANGES_MAX = 2
 """Only the latest ranges have a filter."""
-LOAD_ROWS = 256
-"""Maximum ids that one lookup loads."""
+LOAD_ROWS = 16
+"""Maximum ids that one lookup loads. Few, because a batch of a hundred writes makes a hundred lookups in one turn."""
 
 
 class RequestIdFilter:

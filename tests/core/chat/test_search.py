@@ -273,3 +273,32 @@ def test_long_messages_are_indexed_over_several_turns(monkeypatch):
     chat_server.turn(word_index.QUIET_SECONDS + 0.01)
     assert chat_server.node._indexer.segment_before(1000).last == chat_server.node.log.last.index - 7
     assert found(chat_server, "text 5x") == [("geral", "text 5x")]
+
+
+def server_with_unindexed_messages():
+    """Return a server whose index is three turns behind, and a function that returns the last indexed entry."""
+    chat_server = indexing(10_000, 2 * word_index.ENTRIES_AT_ONCE)
+    for number in range(4 * word_index.ENTRIES_AT_ONCE):
+        chat_server.publish(f"text {number}")
+    chat_server.turn(0.02)  # a server that has just been busy skips its timers
+    return chat_server, lambda: chat_server.node._indexer._growing.last
+
+
+def test_search_index_catches_up_in_short_turns_with_rests_between_them():
+    chat_server, last_indexed = server_with_unindexed_messages()
+    chat_server.turn(word_index.QUIET_SECONDS + 0.001)
+    assert last_indexed() == word_index.ENTRIES_AT_ONCE
+    chat_server.turn(word_index.CATCH_UP_REST_SECONDS / 2)
+    assert last_indexed() == word_index.ENTRIES_AT_ONCE
+    chat_server.turn(word_index.CATCH_UP_REST_SECONDS)
+    assert last_indexed() == 2 * word_index.ENTRIES_AT_ONCE
+
+
+def test_search_indexing_waits_while_another_role_in_the_process_is_busy():
+    chat_server, last_indexed = server_with_unindexed_messages()
+    chat_server.node.requests.read_queue.is_cpu_contended = True
+    chat_server.wait(1.0)
+    assert last_indexed() == 0
+    chat_server.node.requests.read_queue.is_cpu_contended = False
+    chat_server.wait(1.0)
+    assert last_indexed() == 3 * word_index.ENTRIES_AT_ONCE

@@ -57,12 +57,17 @@ COMMON_FROM = 512
 QUIET_SECONDS = 0.05
 """Indexing must not slow down the chat. So it begins after this long without a new entry, and rests this long between
 two turns."""
+CATCH_UP_REST_SECONDS = 0.01
+"""The shorter rest after a turn that has stopped at `ENTRIES_AT_ONCE`."""
 SAVE_SECONDS = 2.0
 """A segment that is not full is stored after this long without a new entry."""
 STEP_ENTRIES = 1024
-"""Entries are added to the index in *steps* of this many. Fewer are left to `search`, which reads them from the log."""
+"""A *step* adds entries to the index if this many are missing. Fewer are left to `search`, which reads the log."""
 STEPS_AT_ONCE = 4
 """Maximum steps in one turn."""
+ENTRIES_AT_ONCE = 128
+"""Maximum entries in one turn. They may need a query each, and every query releases the GIL several times. While other
+threads are busy, that makes a turn many times longer than the work meter says."""
 BYTES_AT_ONCE = 256 * 1024
 """Maximum bytes that the steps of one turn add and store."""
 READING_SECONDS_AT_ONCE = 0.003
@@ -399,6 +404,10 @@ class Indexer:
             return self._next_step_at
         return self._save_at if self._growing.last > self._last_saved else inf
 
+    def postpone(self, now: float) -> None:
+        """Leave the CPU to more urgent work."""
+        self._next_step_at = now + QUIET_SECONDS
+
     def fill(self, now: float) -> bool:
         """Do the work that is due, and return whether the tables have new rows. There are three cases:
 
@@ -422,9 +431,12 @@ class Indexer:
         size = 0
         work = self._chat.tables.work
         work_limit = work.seconds + READING_SECONDS_AT_ONCE
+        last_index = self._growing.last + ENTRIES_AT_ONCE
         for _step in range(STEPS_AT_ONCE):
             if self._is_behind and size < BYTES_AT_ONCE and work.seconds < work_limit:
-                size += self._add_step(BYTES_AT_ONCE - size, work_limit)
+                size += self._add_step(last_index, BYTES_AT_ONCE - size, work_limit)
+        if self._growing.last == last_index:
+            self._next_step_at = now + CATCH_UP_REST_SECONDS
         # Only a segment that got full was stored, and then a new one has taken its place.
         return self._growing is not segment_at_start
 
@@ -454,12 +466,12 @@ class Indexer:
         self._growing.store(self._chat.tables)
         self._last_saved = self._growing.last
 
-    def _add_step(self, bytes_max: int, work_limit: float) -> int:
-        """Return the bytes that were added and stored; stop early at `bytes_max`, or at `work_limit`."""
+    def _add_step(self, last_index: int, bytes_max: int, work_limit: float) -> int:
+        """Return the bytes that were added and stored; stop early at any of the three limits."""
         segment = self._growing
         size = 0
         work = self._chat.tables.work
-        indexes = range(segment.last + 1, segment.last + self._step + 1)
+        indexes = range(segment.last + 1, min(segment.last + self._step, last_index) + 1)
         for _index, entry in EntryReader(self._log, work).entries(indexes):
             text = searchable_text(entry)
             segment.add(text)

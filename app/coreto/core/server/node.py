@@ -497,6 +497,8 @@ class Node:
         self._has_postponed_apply = False
         self._applier.apply_committed(now, has_entries=is_applying, is_busy=self._pause.is_on)
         self.unfinished = self.requests.has_proposals  # writes that waited for the entries just applied
+        if self.requests.read_queue.is_cpu_contended:
+            self._indexer.postpone(now)
         if not self._pause.is_on:
             has_new_index_rows = not self.snapshot.is_active and self._indexer.fill(now)  # the index for searches
             if has_new_index_rows:
