@@ -48,7 +48,7 @@ def course(tmp_path, **settings):
     return Benchmark(cluster_options=ClusterOptions(), running=Target("tcp://b", "tcp://p", tmp_path), **settings)
 
 
-def test_every_combination_of_values_is_measured_three_times(tmp_path, jobs):
+def test_benchmark_measures_every_parameter_combination_three_times(tmp_path, jobs):
     told = []
     figures = measure(course(tmp_path), lambda *what: told.append(what))
     assert [figure.case for figure in figures] == [
@@ -59,7 +59,7 @@ def test_every_combination_of_values_is_measured_three_times(tmp_path, jobs):
     assert told[-1] == (12, 12, "")
 
 
-def test_each_case_runs_once_before_the_next_repetition(tmp_path, jobs):
+def test_benchmark_runs_every_case_once_before_repeating_any(tmp_path, jobs):
     measure(course(tmp_path, runs=5), lambda *_: None)
     for turn in range(5):
         assert len({(job.clients, job.window) for job in jobs[turn * 4 : turn * 4 + 4]}) == 4

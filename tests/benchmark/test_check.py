@@ -17,11 +17,11 @@ def _english():
     activate("en")
 
 
-def test_log_with_each_message_once_passes_the_check():
+def test_benchmark_is_valid_if_each_acknowledged_message_is_stored_once():
     assert compare(["a", "b"], ["b", "a"]) == ""
 
 
-def test_log_with_additional_messages_passes_the_check():
+def test_benchmark_is_valid_if_the_log_also_has_unacknowledged_messages():
     assert compare(["a"], ["a", "b"]) == ""
 
 
@@ -34,11 +34,11 @@ def test_log_with_additional_messages_passes_the_check():
     ],
     ids=["lost", "stored twice", "acknowledged twice"],
 )
-def test_log_with_lost_or_duplicated_messages_fails_the_check(acknowledged, stored, word):
+def test_benchmark_is_invalid_if_messages_were_lost_or_duplicated(acknowledged, stored, word):
     assert word in compare(acknowledged, stored)
 
 
-def test_check_reads_the_log_of_a_real_cluster():
+def test_benchmark_validation_compares_acknowledgements_with_a_real_clusters_log():
     with running(plan()) as cluster, Client(cluster.broker) as client:
         client.login("ana")
         client.create_channel("geral")

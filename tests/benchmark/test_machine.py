@@ -6,7 +6,7 @@ from coreto.benchmark import runs
 from coreto.benchmark.runs import MachineWatch, about_machine, resident_mib, sync_probe
 
 
-def test_sync_probe_deletes_its_file(tmp_path):
+def test_disk_sync_measurement_deletes_its_temporary_file(tmp_path):
     assert sync_probe(tmp_path) > 0
     assert list(tmp_path.iterdir()) == []
 
@@ -25,7 +25,7 @@ def test_processor_load_is_unknown_if_the_system_does_not_report_processor_times
     assert (state.steal, state.busy) == (None, None)
 
 
-def test_memory_is_known_for_a_running_process_but_not_for_a_missing_one():
+def test_memory_usage_is_measured_for_a_running_process_and_is_none_for_a_missing_one():
     mib = resident_mib(os.getpid())
     assert mib is None or mib > 1
     assert resident_mib(2**22 + 1) is None

@@ -10,7 +10,7 @@ values = st.lists(st.floats(0, 1e6), min_size=1, max_size=300).map(sorted)
 
 
 @given(values, st.sampled_from([0.01, 0.5, 0.95, 0.99, 1.0]))
-def test_percentile_is_the_smallest_value_that_covers_the_requested_share(ordered, share):
+def test_percentile_uses_the_nearest_rank_method(ordered, share):
     found = percentile(ordered, share)
     assert sum(value <= found for value in ordered) >= share * len(ordered) - 1e-9
     assert sum(value < found for value in ordered) < share * len(ordered) + 1e-9
@@ -29,6 +29,6 @@ def test_requests_answered_outside_the_measurement_are_not_counted():
     assert told["max"] == pytest.approx(300.0)
 
 
-def test_each_measured_quantity_gets_its_own_median():
+def test_median_is_computed_separately_for_each_metric():
     assert medians([{"rate": 1.0, "p50": 5.0}, {"rate": 9.0}, {"rate": 2.0}]) == {"rate": 2.0, "p50": 5.0}
     assert medians([]) == {}

@@ -56,7 +56,7 @@ def test_the_schema_names_every_service(document):
     assert named == set(READERS)
 
 
-def test_the_schema_describes_every_family_of_messages(document):
+def test_protocol_schema_covers_request_publication_peer_and_backend_messages(document):
     for family in ("requests", "publications", "peers", "backend"):
         assert document[family]
 
@@ -110,7 +110,7 @@ LOADED_WHEN_USED = {
 }
 
 
-def test_cluster_with_a_prompt_starts_without_the_modules_of_rare_features():
+def test_cluster_startup_does_not_import_rarely_used_modules():
     look = "import sys, coreto.cli.launch.up, coreto.prompt.run; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", look], check=True, capture_output=True, text=True).stdout.split()
     assert LOADED_WHEN_USED.isdisjoint(loaded), LOADED_WHEN_USED.intersection(loaded)

@@ -59,21 +59,21 @@ def is_refused(words, flag, output, reader, source="work"):
     return False
 
 
-def test_every_flag_that_writes_a_file_is_guarded():
+def test_every_output_file_flag_has_overwrite_protection():
     flags = [flag for _words, flags in flags_by_command() for flag in flags if flag.settings.get("metavar") == "FILE"]
     readers = {"--script", "--proto", "--file", "--weights", "--replay"}
     assert {flag.name for flag in flags if flag.name.startswith("--") and not flag.writes} == readers
 
 
 @pytest.mark.parametrize(("words", "flag", "reader"), READING, ids=label)
-def test_output_that_is_an_input_under_another_name_is_refused(words, flag, reader):
+def test_output_path_that_is_a_hard_link_to_an_input_file_is_refused(words, flag, reader):
     Path("input").write_text(EARLIER_REPORTS.get(flag.writes, "text"), "utf-8")
     Path(f"same.{flag.writes}").hardlink_to("input")
     assert is_refused(words, flag, f"work/../same.{flag.writes}", reader, "input")
 
 
 @pytest.mark.parametrize(("words", "flag", "reader"), REPORTS, ids=label)
-def test_report_overwrites_only_earlier_reports_or_non_input_files_with_the_same_extension(words, flag, reader):
+def test_report_output_does_not_overwrite_submissions_or_unrelated_files(words, flag, reader):
     kind = flag.writes
     submissions = ["a.zip", "a.tar.gz", "ana.pdf", "check.toml", f"work/ana/data.{kind}"]
     files = dict.fromkeys([*submissions, f"stale.{kind}"], "text") | {"work/ana/__init__.py": "", "empty": ""}
@@ -84,6 +84,6 @@ def test_report_overwrites_only_earlier_reports_or_non_input_files_with_the_same
     assert refused == [*submissions, "work/ana/__init__.py"]
 
 
-def test_two_outputs_in_one_file_are_refused():
+def test_two_output_flags_with_the_same_path_are_refused():
     with pytest.raises(CommandError, match="--junit and --csv name the same file"):
         check_outputs(parse(["simulate", "work", "--csv", "out", "--junit", "./out"]))

@@ -115,7 +115,7 @@ def test_seeds_can_be_given_as_a_number_or_a_range(text, seeds):
 
 
 @pytest.mark.parametrize("text", ["²", "0-²", "0-" + "9" * 5000], ids=lambda text: text[:5])
-def test_seeds_with_odd_or_too_many_digits_are_refused_with_an_example(capsys, text):
+def test_malformed_or_overlong_seed_number_is_refused_with_an_example(capsys, text):
     assert "as a range: try 0-99" in refusal(capsys, "simulate", "--seeds", text)
 
 

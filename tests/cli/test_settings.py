@@ -43,7 +43,7 @@ def refusal(capsys, *arguments):
 
 
 @pytest.mark.parametrize("variable", ["CORETO_FROM", "CORETO_SURVIVOR"])
-def test_flag_with_a_different_internal_name_accepts_both_environment_variables(monkeypatch, variable):
+def test_flag_can_be_set_by_an_environment_variable_with_its_public_or_internal_name(monkeypatch, variable):
     monkeypatch.setenv(variable, "s2")
     assert parse(["recover", "--new-cluster"]).survivor == "s2"
 
@@ -69,7 +69,7 @@ def test_yes_or_no_flag_accepts_only_words_for_yes_and_no(capsys, monkeypatch):
 
 
 @pytest.mark.parametrize("command", ["up", "reference", "broker", "server"])
-def test_every_role_that_answers_clients_accepts_the_wide_flag(command):
+def test_wide_flag_is_accepted_by_every_client_facing_role(command):
     name = ["--name", "a"] if command == "server" else []
     assert parse([command, *name]).wide is False
     assert parse([command, *name, "--wide"]).wide is True
@@ -256,7 +256,7 @@ def test_path_that_begins_with_the_home_folder_is_expanded(write, folder, monkey
     ]
 
 
-def test_data_that_an_earlier_version_stored_in_a_folder_named_tilde_is_still_used(write, folder):
+def test_existing_data_folder_literally_named_tilde_is_still_used(write, folder):
     (folder / "~/aula").mkdir(parents=True)
     write('data = "~/aula"')
     assert parse(["up"]).data == "~/aula"
@@ -272,7 +272,7 @@ def test_chat_channel_setting_does_not_filter_a_journal(write, monkeypatch, comm
     assert parse([*command, "run.jsonl"]).channel == "outro"
 
 
-def test_command_table_overrides_top_level_settings(write, capsys):
+def test_per_command_settings_section_overrides_top_level_settings(write, capsys):
     write("servers = 5\n[bench]\nservers = 7\n[bot]\nrate = 2")
     bench = parse(["bench", "publish"])
     assert (parse(["up"]).servers, bench.servers, bench.rate, parse(["bot"]).rate) == (5, 7, 0, 2)
@@ -288,12 +288,12 @@ def test_ambiguous_top_level_setting_gives_a_warning(write, capsys):
 
 
 @pytest.mark.parametrize(("wish", "code"), [("pt-BR", "pt"), ("pt_BR.UTF-8", "pt"), ("Português", "pt"), ("EN", "en")])
-def test_language_may_be_written_as_a_tag_or_a_name(write, wish, code):
+def test_language_setting_accepts_a_locale_tag_or_a_language_name(write, wish, code):
     write(f'lang = "{wish}"')
     assert parse(["up"]).lang == choose_language(file_language(os.environ), {}) == code
 
 
-def test_non_breaking_space_and_underscore_are_accepted(write):
+def test_settings_file_accepts_non_breaking_spaces_in_values_and_underscores_in_keys(write):
     write('user = "ana\u00a0maria"\nbase_port = 6000')
     options = parse(["up"])
     assert (options.user, options.base_port) == ("ana maria", 6000)
@@ -312,7 +312,7 @@ def test_settings_file_saved_with_a_txt_extension_gives_a_warning(write, capsys)
     assert "rename it to coreto.toml" in capsys.readouterr().err
 
 
-def test_flags_are_read_like_settings_if_the_shell_has_not_expanded_them(folder, monkeypatch):
+def test_tilde_paths_and_locale_tags_in_flags_are_normalized(folder, monkeypatch):
     for name in ("HOME", "USERPROFILE"):
         monkeypatch.setenv(name, str(folder / "ana"))
     options = parse(["up", "--data=~/aula", "--lang", "pt-BR"])

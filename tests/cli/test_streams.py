@@ -26,14 +26,14 @@ def folder(tmp_path):
     return folder
 
 
-def test_question_gets_no_answer_without_stdin(folder, monkeypatch, capsys):
+def test_reset_changes_nothing_if_there_is_no_stdin_for_confirmation(folder, monkeypatch, capsys):
     monkeypatch.setattr(sys, "stdin", None)
     assert main(["reset", "--data", str(folder.path)]) == FAILED
     sys.stdin.close()
     assert "Nothing was changed" in capsys.readouterr().err
 
 
-def test_question_on_a_pipe_mentions_the_scripting_flag_and_waits_indefinitely(folder, monkeypatch, capsys):
+def test_confirmation_prompt_on_piped_stdin_mentions_the_yes_flag_and_has_no_timeout(folder, monkeypatch, capsys):
     limits = []
     monkeypatch.setattr(sys, "stdin", io.StringIO())
     monkeypatch.setattr(backup_and_recovery, "read_line", lambda _stream, seconds: limits.append(seconds) or "reset")
@@ -67,13 +67,13 @@ def json_in_ascii(monkeypatch, *arguments):
     return status, json.loads(output.buffer.getvalue())
 
 
-def test_usage_error_is_json_in_an_ascii_output(monkeypatch):
+def test_json_usage_error_keeps_accented_text_when_stdout_is_ascii(monkeypatch):
     status, data = json_in_ascii(monkeypatch, "status", "--relógio")
     assert status == USAGE
     assert "--relógio" in data["error"]
 
 
-def test_crash_is_json_in_an_ascii_output(monkeypatch):
+def test_json_crash_report_keeps_accented_text_when_stdout_is_ascii(monkeypatch):
     def crash(_arguments):
         raise RuntimeError("relógio")
 

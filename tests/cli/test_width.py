@@ -61,7 +61,7 @@ def test_every_commands_help_fits_the_terminal_width(shown):
     assert too_wide(line for path in EXAMPLES for line in shown(f"{path} --help")) == []
 
 
-def test_output_without_a_cluster_fits_the_terminal_width(shown):
+def test_output_of_commands_that_need_no_cluster_fits_the_terminal_width(shown):
     shutil.copy(JOURNAL, "journal.jsonl")
     assert too_wide(line for typed in (*examples("alone", "journal"), *FURTHER) for line in shown(typed)) == []
 

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.processes
 PATIENCE = 60.0
 
 
-def test_new_server_with_the_name_of_a_running_voter_is_refused_before_it_has_data(tmp_path):
+def test_new_server_with_a_running_voters_name_exits_before_creating_a_database(tmp_path):
     with ProcessCluster(tmp_path) as process_cluster:
         wait_until(process_cluster.coordinator, "a coordinator", PATIENCE)
         later = process_cluster.start_server(process_cluster.coordinator(), "--lang", "en", place="later")
@@ -27,7 +27,7 @@ def test_new_server_with_the_name_of_a_running_voter_is_refused_before_it_has_da
 
 @pytest.mark.nightly("waits for a stalled voter; CI refuses the name of a running one")
 @not_on_windows("Windows cannot suspend a process with a signal")
-def test_new_server_with_the_name_of_a_voter_that_was_stalled_at_its_start_stops(tmp_path, context):
+def test_new_server_with_a_paused_voters_name_exits_once_that_voter_resumes(tmp_path, context):
     with (
         ProcessCluster(tmp_path) as process_cluster,
         PlainClient(context, process_cluster.reference, PATIENCE) as reference,

@@ -155,7 +155,7 @@ def abroad(tmp_path_factory):
 
 
 @pytest.mark.parametrize("dialect", DIALECTS, ids=str)
-def test_our_client_reads_every_dialect(abroad, dialect):
+def test_client_works_with_external_servers_in_every_protocol_dialect(abroad, dialect):
     _cluster, front, back = abroad
     with ForeignServer("f", back, dialect=dialect) as server, Client(front) as client:
         client.login("ana")

@@ -26,7 +26,7 @@ def joined(tmp_path, monkeypatch):
     return folder
 
 
-def test_founding_server_with_another_clusters_data_is_refused_without_suggesting_a_wipe(joined):
+def test_genesis_flag_on_another_clusters_data_is_refused_without_suggesting_a_reset(joined):
     finished = run("server", "--name", NAME, "--reference", NOWHERE, "--genesis", "3", "--lang", "en")
     assert finished.returncode == 1
     assert f"{joined} has another cluster" in finished.stderr

@@ -108,7 +108,7 @@ def test_why_command_explains_recorded_events(story):
     assert "acknowledges the first write" in said
 
 
-def test_journal_violates_no_monitor_rule(story):
+def test_real_cluster_journal_passes_the_invariant_monitor(story):
     _said, events = story
     violations: list[object] = []
     monitor = Monitor(violations.append)

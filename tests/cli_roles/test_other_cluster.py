@@ -7,7 +7,7 @@ from tests.support.waiting import wait_until
 
 
 @pytest.mark.parametrize("mode", [(), ("--processes",)], ids=["threads", "processes"])
-def test_server_of_another_cluster_stops_and_stores_no_message_of_a_running_chat(mode, new_cluster, connect, tmp_path):
+def test_server_from_another_cluster_exits_without_disturbing_the_running_cluster(mode, new_cluster, connect, tmp_path):
     cluster = new_cluster("--data", tmp_path / "data", *mode)
     cluster.begin()
     cluster.wait_ready()

@@ -31,7 +31,7 @@ def commands(*lines):
 
 
 @pytest.mark.parametrize("name", ["reference", "broker", "proxy", "a", "view-text", "view-json"])
-def test_role_prints_only_its_address(process_cluster, name):
+def test_each_role_prints_only_its_listening_address_at_startup(process_cluster, name):
     # A server also reports what happens to it later; those lines begin with the time.
     lines = [line for line in process_cluster.roles[name].errors().splitlines() if not line[0].isdigit()]
     assert len(lines) == 1
@@ -83,7 +83,7 @@ def test_endless_bot_stops_after_a_signal(process_cluster, tmp_path, number):
 
 
 @pytest.mark.nightly("a second run of the bots")
-def test_second_bot_skips_the_name_of_a_running_one(process_cluster, tmp_path):
+def test_second_bot_picks_a_name_not_used_by_the_first(process_cluster, tmp_path):
     flags = ("bot", "--broker", process_cluster.frontend, "--prefix", "robo", "--rate", "10")
     first = Role(tmp_path, "robo", *flags)
     try:

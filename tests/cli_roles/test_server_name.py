@@ -32,7 +32,7 @@ def join(name, folder):
         store.store_bootstrap_record(BootstrapRecord(name, "replica", "cluster", Config((Voter("replica", name),)), 1))
 
 
-def test_server_keeps_its_name_and_its_folder_in_another_network(start):
+def test_server_keeps_its_name_and_data_folder_when_the_host_name_changes(start):
     at_home = start("MacBook-de-Ana.local")
     assert at_home[0] == "MacBook-de-Ana.local"
     join(*at_home)
@@ -40,7 +40,7 @@ def test_server_keeps_its_name_and_its_folder_in_another_network(start):
 
 
 @pytest.mark.parametrize("has_database", [False, True])
-def test_cloned_image_of_an_unjoined_server_gets_its_own_name(start, has_database):
+def test_server_on_a_cloned_machine_gets_a_new_name_if_the_original_never_joined(start, has_database):
     _name, folder = start("image")
     assert (folder.parent / server_name.NAME_FILE).read_text() == "image"  # as 0.8.0 leaves it
     if has_database:
@@ -51,7 +51,7 @@ def test_cloned_image_of_an_unjoined_server_gets_its_own_name(start, has_databas
     assert start("renamed") == clone
 
 
-def test_clone_of_a_joined_server_explains_where_its_name_comes_from(start, monkeypatch):
+def test_server_on_a_cloned_machine_warns_that_it_keeps_the_original_name(start, monkeypatch):
     said = []
     monkeypatch.setattr(roles, "say", said.append)
     join(*start("image"))
@@ -63,13 +63,13 @@ def test_clone_of_a_joined_server_explains_where_its_name_comes_from(start, monk
     assert server_name.NAME_FILE in notice
 
 
-def test_machines_that_share_a_home_keep_separate_servers(start, monkeypatch):
+def test_machines_sharing_a_home_directory_get_different_server_names(start, monkeypatch):
     monkeypatch.setattr(server_name, "is_on_own_disk", lambda _folder: False)
     monkeypatch.setattr(server_name, "system_name", str)
     assert [start(host)[0] for host in ("lab-02", "lab-03")] == ["lab-02", "lab-03"]
 
 
-def test_server_with_a_chosen_folder_has_the_name_that_is_stored_there(start, tmp_path):
+def test_server_takes_its_name_from_an_explicitly_given_data_folder(start, tmp_path):
     folder = DataFolder(tmp_path / "data")
     assert folder.take()
     folder.bootstrap_cluster(1)
@@ -77,6 +77,6 @@ def test_server_with_a_chosen_folder_has_the_name_that_is_stored_there(start, tm
     assert start("wifi-0-23", "--data", folder.path / "servers/s1")[0] == "s1"
 
 
-def test_long_host_name_loses_its_domain_or_is_refused_with_the_reason(start):
+def test_long_host_name_is_stripped_of_its_domain_and_refused_if_still_too_long(start):
     assert "at most 32 characters" in " ".join(start("x" * 33).split())
     assert start("dhcp-10-23.wireless.campus.university.example")[0] == "dhcp-10-23"

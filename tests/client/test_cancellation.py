@@ -66,7 +66,7 @@ def test_cancelled_token_ends_the_wait_for_a_reply(context, mute, receiver):
 @pytest.mark.parametrize(
     "wait", [cancellation.sleep, lambda seconds: cancellation.wait_for_event(threading.Event(), seconds)]
 )
-def test_outer_token_ends_a_sleep_or_a_wait_of_an_inner_operation(wait):
+def test_cancelling_an_outer_token_interrupts_a_nested_operation(wait):
     outer = new_cancel_token()
     has_begun = threading.Event()
 
@@ -84,7 +84,7 @@ def test_outer_token_ends_a_sleep_or_a_wait_of_an_inner_operation(wait):
         assert not pool.submit(cancellation.is_cancelled).result(), "the thread's next work is not affected"
 
 
-def test_token_cancels_waiting_for_a_shared_client_and_give_up_cancels_the_current_request(mute):
+def test_queued_and_in_flight_requests_on_a_shared_client_are_cancelled_separately(mute):
     token = new_cancel_token()
     with Client(address_of(mute), settings=PATIENT) as client, ThreadPoolExecutor() as pool:
         current = pool.submit(client.users)
@@ -97,14 +97,14 @@ def test_token_cancels_waiting_for_a_shared_client_and_give_up_cancels_the_curre
         assert isinstance(current.exception(STATE_SECONDS), GivenUpError)
 
 
-def test_stopping_a_program_cancels_only_its_own_waits(monkeypatch):
+def test_shutdown_request_interrupts_the_main_wait_but_not_library_sleeps(monkeypatch):
     monkeypatch.setattr(stop_request.TOKEN, "is_cancelled", True)
     cancellation.sleep(0)
     with pytest.raises(stop_request.StopRequested):
         stop_request.wait()
 
 
-def test_bug_in_the_request_to_one_of_several_servers_reaches_the_caller(context, monkeypatch):
+def test_exception_in_one_of_several_parallel_requests_propagates_to_the_caller(context, monkeypatch):
     monkeypatch.setattr(reference_list, "ask_direct", lambda *_arguments, **_options: 1 / 0)
     with pytest.raises(ZeroDivisionError):
         reference_list.ask_each(context, [reference_list.ListedServer("s1", 1, "", coordinator=False)], "status")

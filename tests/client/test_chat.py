@@ -43,7 +43,7 @@ def test_servers_are_listed_with_their_ranks(chat):
 
 
 @pytest.mark.parametrize("listed_count", [0, 2])
-def test_servers_that_cannot_reach_the_reference_are_found(chat, monkeypatch, listed_count):
+def test_client_finds_servers_missing_from_the_reference_list(chat, monkeypatch, listed_count):
     wait_until(lambda: len(chat.members().listed) == 3, "all are listed")
     chat.directory.ask_servers(chat._context, [chat.address])
     rows = chat.servers()[:listed_count]
@@ -128,7 +128,7 @@ def test_bot_sends_the_requested_number_of_messages(bot_client, unique_name):
     assert len([item for item in found if item.user == bot.name]) == 12
 
 
-def test_bot_skips_a_channel_with_the_name_of_a_user(bot_client, unique_name):
+def test_bot_skips_a_channel_whose_name_is_taken_by_a_user(bot_client, unique_name):
     taken, free = unique_name("user"), unique_name("channel")
     bot_client.login(taken)
     bot = Bot(bot_client, unique_name("bot"), FAST, 3, channels=(taken, free))
@@ -177,6 +177,6 @@ def test_protected_name_accepts_only_its_own_code(chat, unique_name):
     assert [chat.has_code(user, one) for one in (code, new_code())] == [True, False]
 
 
-def test_broker_client_has_no_entrance_and_updates_its_clock_from_replies(chat, unique_name):
+def test_client_on_the_broker_has_no_direct_server_and_updates_its_lamport_clock(chat, unique_name):
     reply = chat.login(unique_name("ana"))
     assert (chat.entrance, chat.lamport >= reply["clock"]) == ("", True)

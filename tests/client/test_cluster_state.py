@@ -28,7 +28,7 @@ def chat(house):
     made.close()
 
 
-def test_check_finds_a_healthy_cluster_and_writes_nothing_to_its_log(chat):
+def test_health_check_passes_on_a_healthy_cluster_without_writing_to_the_log(chat):
     wait_until(lambda: not assess(chat.check_cluster().observations).has_fault, "all is known to work")
     first, *_others, last = (chat.check_cluster(is_regular=is_regular) for is_regular in (False, True, True, False))
     assert set(assess(last.observations).voters) == {"s1", "s2", "s3"}
@@ -37,7 +37,7 @@ def test_check_finds_a_healthy_cluster_and_writes_nothing_to_its_log(chat):
 
 
 @pytest.mark.parametrize("house", ["inproc"], indirect=True)
-def test_proxy_that_only_accepts_connections_does_not_answer(house, monkeypatch):
+def test_health_check_detects_a_proxy_that_accepts_connections_but_never_responds(house, monkeypatch):
     """So does the system for a process under SIGSTOP."""
     monkeypatch.setattr("coreto.client.cluster_checker.PROXY_SECONDS", 0.3)
     with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -65,7 +65,7 @@ def test_list_of_names_contains_all_users_and_channels(chat, unique_name):
     wait_until(lambda: user in chat.names()[0] and channel in chat.names()[1], "both are listed")
 
 
-def test_survey_contains_the_state_of_every_server(chat):
+def test_status_poll_returns_a_report_for_every_server(chat):
     wait_until(lambda: len(chat.servers()) == 3, "all are listed")
     reports = chat.survey()
     assert [report.name for report in reports] == ["s1", "s2", "s3"]
@@ -73,7 +73,7 @@ def test_survey_contains_the_state_of_every_server(chat):
 
 
 @pytest.mark.parametrize("house", ["inproc"], indirect=True)
-def test_survey_gives_the_reason_for_a_missing_answer(context, house, monkeypatch):
+def test_status_poll_reports_an_error_for_an_unreachable_server(context, house, monkeypatch):
     monkeypatch.setattr("coreto.client.direct_requests.CONNECT_MS", 50)
     (report,) = survey(context, [ListedServer("s9", 9, "tcp://127.0.0.1:9", coordinator=False)])
     assert (report.name, report.status) == ("s9", {})

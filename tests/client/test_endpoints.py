@@ -27,7 +27,7 @@ pytestmark = pytest.mark.processes
 SECONDS = 30.0
 
 
-def test_subscribing_works_after_the_first_machine_is_gone():
+def test_subscribing_works_after_the_reference_broker_and_proxy_are_killed():
     with LocalCluster() as cluster:
         chat = NetworkChat(broker=cluster.broker, proxy=cluster.proxy, reference=cluster.reference)
         with closing(chat):
@@ -48,7 +48,7 @@ def test_client_discovers_all_servers_from_one():
         )
 
 
-def test_wrong_address_timeout_does_not_stop_the_search_among_known_servers(monkeypatch):
+def test_client_falls_back_to_known_servers_if_the_broker_address_is_unreachable(monkeypatch):
     with running(plan(servers=1)) as cluster:
         directory = Directory()
         wait_until(lambda: directory.ask_servers(cluster.context, [cluster.broker]), "a server answers")
@@ -57,7 +57,7 @@ def test_wrong_address_timeout_does_not_stop_the_search_among_known_servers(monk
             assert client.status()["name"] == "s1"
 
 
-def test_client_leaves_a_killed_in_process_broker_without_waiting():
+def test_client_fails_over_immediately_when_an_in_process_broker_is_killed():
     never = Settings(broker_budget=10 * SECONDS, client_attempt=10 * SECONDS, client_deadline=SECONDS)
     with running(plan("inproc")) as cluster, Client(cluster.broker, context=cluster.context, settings=never) as client:
         client.login("ana")

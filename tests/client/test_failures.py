@@ -88,7 +88,7 @@ def test_broker_that_stops_answering_gives_a_timeout(broker, asking):
     assert (caught.value.status, caught.value.code) == (5, "unknown")
 
 
-def test_election_waits_for_the_winner(broker, context):
+def test_client_repeats_an_election_request_until_a_coordinator_is_reported(broker, context):
     with Client(INSIDE, context=context) as client, ThreadPoolExecutor(1) as executor:
         result = executor.submit(client.election)
         for coordinator in ("", "", "s2"):
@@ -96,7 +96,7 @@ def test_election_waits_for_the_winner(broker, context):
         assert result.result(SECONDS)["coordinator"] == "s2"
 
 
-def test_election_without_a_winner_returns_an_empty_name_in_time(broker, context, monkeypatch):
+def test_election_request_returns_an_empty_coordinator_name_on_timeout(broker, context, monkeypatch):
     monkeypatch.setattr("coreto.client.client.ELECTION_SECONDS", 0.15)
     with Client(INSIDE, context=context) as client, ThreadPoolExecutor(1) as executor:
         result = executor.submit(client.election)
@@ -106,7 +106,7 @@ def test_election_without_a_winner_returns_an_empty_name_in_time(broker, context
         assert result.result()["coordinator"] == ""
 
 
-def test_refused_retry_after_an_unknown_outcome_does_not_claim_nothing_was_stored(broker, asking):
+def test_write_outcome_stays_unknown_if_its_retries_are_refused(broker, asking):
     result = asking("publish", user="ana", channel="geral", message="oi")
     route, *_ = broker.next()
     broker.answer(route, status="erro", code="unknown", rule="unknown")
@@ -248,7 +248,7 @@ def test_client_connects_only_to_eligible_listed_servers(context, monkeypatch, a
         assert (len(connections.sockets) > before) == is_entered
 
 
-def test_owner_reclaims_a_name_from_another_device_and_retries(context, broker):
+def test_client_reclaims_its_user_name_from_another_device_and_retries_the_login(context, broker):
     with ThreadPoolExecutor(1) as executor, Client(INSIDE, context=context) as client:
         result = executor.submit(client.ask, "login", user="ana", name_code="mine")
         asked = []
@@ -263,7 +263,7 @@ def test_owner_reclaims_a_name_from_another_device_and_retries(context, broker):
 PATIENT = Settings(client_attempt=SECONDS, client_deadline=SECONDS)
 
 
-def test_unknown_outcome_without_a_description_is_a_timeout(context, broker):
+def test_unknown_outcome_reply_without_a_description_raises_a_timeout_error(context, broker):
     with ThreadPoolExecutor(1) as executor, Client(INSIDE, context=context, settings=PATIENT) as client:
         result = executor.submit(client.login, "ana")
         broker.answer(broker.next()[0], status="erro", code="unknown", final=True)
@@ -289,7 +289,7 @@ def test_malformed_new_broker_address_falls_back_to_the_original(context):
 
 
 @pytest.mark.parametrize("is_own", [False, True])
-def test_another_address_is_suggested_only_if_this_one_did_not_come_from_the_cluster(is_own):
+def test_unreachable_error_suggests_the_host_flag_only_for_a_user_supplied_address(is_own):
     directory = Directory.of_servers({"s1": free_address()}) if is_own else Directory()
     with Client(free_address(), settings=QUICK, directory=directory) as client:
         client.is_command_line = True

@@ -57,7 +57,7 @@ class Scene:
 
 @pytest.mark.parametrize("is_local", [True, False])
 @pytest.mark.parametrize("channel_count", [1, 100])
-def test_poll_or_a_message_in_every_channel_needs_only_one_fetch(channel_count, is_local):
+def test_one_fetch_covers_all_subscribed_channels(channel_count, is_local):
     scene = Scene(channel_count, is_local=is_local)
     poll = scene.call(0.0)
     assert (scene.exchange(0.0, poll=poll), scene.plan.is_complete(poll)) == (1, True)
@@ -67,7 +67,7 @@ def test_poll_or_a_message_in_every_channel_needs_only_one_fetch(channel_count, 
 
 
 @pytest.mark.parametrize("knows_others", [True, False])
-def test_announced_message_is_fetched_while_a_routine_fetch_is_unanswered(knows_others):
+def test_newly_published_message_is_fetched_while_a_periodic_fetch_is_pending(knows_others):
     scene = Scene(100, knows_others=knows_others)
     assert len(scene.send(0.0, tail_poll_at=0.0)) == 1
     scene.store(77)
@@ -75,7 +75,7 @@ def test_announced_message_is_fetched_while_a_routine_fetch_is_unanswered(knows_
     assert [message.topic for message in scene.state.unread] == ["c77"]
 
 
-def test_local_poll_fetches_again_even_if_no_time_has_passed():
+def test_poll_on_a_local_cluster_always_fetches_again():
     scene = Scene(1, is_local=True)
     scene.exchange(0.0, poll=scene.call(0.0))
     scene.store(0, is_announced=False)
@@ -85,14 +85,14 @@ def test_local_poll_fetches_again_even_if_no_time_has_passed():
     assert len(scene.state.unread) == 1
 
 
-def test_poll_on_an_open_cluster_reuses_a_very_recent_fetch():
+def test_poll_on_a_remote_cluster_reuses_a_very_recent_fetch():
     scene = Scene(100)
     scene.exchange(0.0, tail_poll_at=0.0)
     assert scene.plan.is_complete(scene.call(REMOTE_STALENESS))
     assert not scene.plan.is_complete(scene.call(0.1 - STEP))
 
 
-def test_older_server_is_asked_once_while_its_log_does_not_grow():
+def test_polling_an_old_version_server_takes_one_request_if_its_log_is_unchanged():
     scene = Scene(100, is_local=True, knows_others=False)
     counts = []
     for _poll in range(2):
@@ -101,7 +101,7 @@ def test_older_server_is_asked_once_while_its_log_does_not_grow():
     assert counts == [100, 1]
 
 
-def test_forged_hint_costs_one_fetch():
+def test_forged_sequence_number_causes_only_one_extra_fetch():
     scene = Scene(1)
     scene.plan.readers[0].on_hint(10**9, 0)
     assert [scene.exchange(now) for now in (0.0, 1.0)] == [1, 0]

@@ -104,7 +104,7 @@ def test_messages_from_before_the_subscription_are_not_received(world):
     assert world.numbers(1) == geral(6)
 
 
-def test_reader_with_a_full_queue_keeps_stored_messages_and_is_notified_of_skipped_ones(world, monkeypatch, caplog):
+def test_full_inbox_refetches_stored_messages_and_logs_how_many_were_skipped(world, monkeypatch, caplog):
     monkeypatch.setattr("coreto.client.inbox.RECEIVED_MAX", 2)
     world.follow("geral")
     world.publish(item(3))
@@ -132,7 +132,7 @@ def test_duplicate_publication_is_delivered_once(world):
     assert world.numbers(3) == geral(1, 2, 3)
 
 
-def test_topic_that_only_begins_with_a_subscribed_name_is_ignored(world):
+def test_inbox_ignores_topics_that_match_a_subscription_only_by_prefix(world):
     world.follow("ana", direct=True)
     world.publish(item(1, "anabela", direct=True), item(1, "ana-2"))
     world.say(item(1, "ana", direct=True), direct=True)

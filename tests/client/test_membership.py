@@ -136,7 +136,7 @@ def test_member_can_be_specified_by_rank(context, serve):
 
 @pytest.mark.parametrize("service", ["promote", "remove"])
 @pytest.mark.parametrize("in_the_end", [0.0, 1.5], ids=["it answers", "it counts as down"])
-def test_change_waits_until_a_silent_server_has_answered_or_counts_as_down(monkeypatch, service, in_the_end):
+def test_membership_change_waits_until_a_silent_server_answers_or_is_considered_down(monkeypatch, service, in_the_end):
     asked, silences = [], iter([[0.05, 0.05], [0.0, 0.6], [0.0, 0.9], [0.0, in_the_end]])
 
     def ask_direct(_context, _address, service, **_data):
@@ -160,7 +160,7 @@ def test_refusal_is_in_the_users_language(context, serve):
     assert len(asked) == 2
 
 
-def test_search_for_a_learner_continues_until_the_coordinator_lists_it(context, serve):
+def test_learner_lookup_is_retried_until_the_coordinator_lists_the_learner(context, serve):
     answer = {**MEMBERS, "learners": []}
     leader, _asked = serve(answer)
     servers = [listed("s2", 2, leader, coordinator=True), listed("s4", 4, NOWHERE)]
@@ -175,7 +175,7 @@ def test_search_for_a_learner_continues_until_the_coordinator_lists_it(context, 
     assert Membership(context, look).find("s4")[0] == "s4"
 
 
-def test_briefly_silent_learner_is_promoted(context, serve, monkeypatch):
+def test_promotion_is_retried_if_the_coordinator_does_not_know_the_learner_yet(context, serve, monkeypatch):
     address, _asked = serve(MEMBERS)
     client = Membership(context, lambda: [listed("s2", 2, address, coordinator=True)])
     refusals = [RefusedError("", "bad_request", "learner_unknown")]
@@ -189,7 +189,7 @@ def test_briefly_silent_learner_is_promoted(context, serve, monkeypatch):
     assert client.promote("s4") == ("s4", "the new members")
 
 
-def test_reference_that_lists_no_addresses_is_named_as_the_cause(context):
+def test_membership_error_explains_that_the_reference_lists_no_server_addresses(context):
     with pytest.raises(RefusedError, match="without their addresses"):
         Membership(context, lambda: [ListedServer("s1", 1, "", coordinator=True)]).members()
 
@@ -199,7 +199,7 @@ def test_tolerated_machine_failures_are_counted_for_the_worst_case(voters, failu
     assert membership.may_fail({f"pc{number}": ["s"] * count for number, count in enumerate(voters)}) == failures
 
 
-def test_change_is_requested_even_if_the_coordinator_does_not_report_silent_servers(monkeypatch):
+def test_promotion_is_still_requested_if_the_coordinator_status_query_fails(monkeypatch):
     asked = []
 
     def ask_direct(_context, _address, service, **_data):

@@ -36,7 +36,7 @@ def test_malformed_conversations_are_a_protocol_error():
         pager({"places": 7}).places({"user": "ana"}, with_omitted=False)
 
 
-def test_client_stops_asking_a_server_whose_topics_never_fit():
+def test_listing_channel_topics_fails_if_the_reply_is_always_oversized():
     with pytest.raises(ClientError, match="there"):
         pager({"channels": ["geral"], "topics": {"geral": "t" * LIST_BYTES_MAX}}).channel_details("topics")
 
@@ -65,14 +65,14 @@ def test_bot_counts_failed_messages_and_continues():
 
 
 @pytest.mark.parametrize("method", ["login", "create_channel"])
-def test_bot_refused_at_startup_raises_the_refusal(method):
+def test_bot_raises_an_error_if_a_startup_request_is_refused(method):
     bot = bot_whose_client_fails(method, RefusedError("closed", "refused", "class_closed"))
     with pytest.raises(RefusedError) as caught:
         bot.run()
     assert (caught.value.rule, bot.sent) == ("class_closed", 0)
 
 
-def test_codes_accept_a_name_that_the_servers_will_refuse():
+def test_name_code_store_accepts_an_empty_user_name():
     codes = Codes()
     codes.keep("", "secret")
     assert (codes.of(""), "secret" in codes, "other" in codes) == ("secret", True, False)
@@ -89,7 +89,7 @@ def test_reply_without_a_time_has_no_clock_offset():
     assert reply(timestamp="noon").answer.clock_offset("timestamp") is None
 
 
-def test_servers_that_follow_different_coordinators_have_not_agreed(monkeypatch):
+def test_election_request_waits_until_all_servers_report_the_same_coordinator(monkeypatch):
     split = [reply(coordinator="s1", epoch=1), reply(coordinator="s2", epoch=2)]
     rounds = iter([split, [], [reply(coordinator="s2", epoch=2)] * 2])
     monkeypatch.setattr(admin, "ask_each", lambda _context, servers, *_rest: next(rounds) if servers else [])
@@ -105,7 +105,7 @@ def test_server_of_another_cluster_at_a_known_address_is_not_listed(monkeypatch)
     assert (directory.ask_servers(None), directory.latest) == ([], ours)
 
 
-def test_unrelated_refusal_is_not_reported_as_a_wrong_code():
+def test_rate_limit_refusal_is_not_mistaken_for_a_wrong_name_code():
     def refuse(*_arguments, **_data):
         raise RefusedError("slow down", "busy", "too_fast")
 
@@ -117,7 +117,7 @@ def test_unrelated_refusal_is_not_reported_as_a_wrong_code():
     ("rule", "key", "is_set"),
     [("clock_far", "key", True), ("class_closed", "key", True), ("clock_far", None, False), ("other", "key", False)],
 )
-def test_teacher_only_clock_can_be_set_with_the_key(monkeypatch, rule, key, is_set):
+def test_setting_a_clock_is_retried_with_the_teacher_key_if_required(monkeypatch, rule, key, is_set):
     def ask_direct(*_arguments, time, key=None, **_options):
         if key is None:
             raise RefusedError("no", "refused", rule)

@@ -22,11 +22,11 @@ def timer(trips):
     return timer
 
 
-def test_first_connection_attempt_counts_as_a_round_trip(timer, trips):
+def test_first_connection_time_is_used_as_a_round_trip_sample(timer, trips):
     assert trips.worst == 1.0
 
 
-def test_later_connection_attempt_is_not_measured(trips):
+def test_retried_connection_is_not_used_as_a_round_trip_sample(trips):
     timer = RoundTripTimer(trips, 0.0)
     timer.on_event(zmq.EVENT_CONNECT_RETRIED, 1.0)
     timer.on_event(zmq.EVENT_CONNECTED, 2.0)
@@ -39,19 +39,19 @@ def test_request_timing_starts_after_the_handshake(timer, trips):
 
 
 @pytest.mark.parametrize(("is_write", "worst"), [(False, 4.0), (True, 1.0)])
-def test_only_slow_reads_indicate_a_slow_network(timer, trips, is_write, worst):
+def test_round_trip_estimate_grows_with_slow_reads_but_not_slow_writes(timer, trips, is_write, worst):
     timer.on_sent(b"slow", 10.0, is_write=is_write)
     timer.on_reply(b"slow", 14.0)
     assert trips.worst == worst
 
 
-def test_reply_that_was_read_late_is_not_measured(timer, trips):
+def test_round_trip_timer_ignores_replies_to_requests_sent_before_a_reset(timer, trips):
     timer.reset()
     timer.on_reply(b"early", 60.0)
     assert trips.worst == 1.0
 
 
-def test_unanswered_requests_are_forgotten(timer, trips):
+def test_round_trip_timer_drops_the_oldest_unanswered_request_at_its_limit(timer, trips):
     for number in range(TIMED_REQUESTS_MAX):
         timer.on_sent(b"%d" % number, 4.0, is_write=False)
     timer.on_reply(b"early", 60.0)

@@ -57,7 +57,7 @@ def answer_fetches(broker):
     return channels
 
 
-def test_fetches_from_older_servers_in_an_open_cluster_are_throttled(context, broker):
+def test_fetches_from_remote_old_version_servers_are_throttled(context, broker):
     def fetched_at(now):
         driver.turn(now)
         return answer_fetches(broker)
@@ -83,7 +83,7 @@ def test_remote_loopback_proxy_address_is_replaced_by_the_brokers_host(context, 
             assert receive_all(proxy, 1) == [[b"\x01one"]]
 
 
-def test_fetching_pauses_while_another_thread_has_an_unread_page(context, broker):
+def test_subscription_does_not_fetch_while_unread_messages_are_buffered(context, broker):
     state = state_of("one")
     state.unread.append("message")
     with driver_of(context, state) as driver:
@@ -128,7 +128,7 @@ def test_fetching_thread_does_not_block_polls_or_the_event_loop(context):
         assert {asyncio.run(read_in_a_task()), in_thread.result(STATE_SECONDS)} == {"first", "second"}
 
 
-def test_closed_error_of_a_cancelled_caller_ends_its_wait(context):
+def test_cancelling_a_blocked_receive_raises_the_tokens_closed_error(context):
     driver, token = HeldDriver(), CancelToken(lambda: ClosedError("The cluster has been closed.", "closed"))
     driver.read = lambda *_times: token.cancel()
     messages = Subscription(None, driver.state, context, lambda _context: driver)

@@ -69,19 +69,19 @@ def test_released_requirement_numbers_keep_their_meaning():
     assert {number: "".join(rules[number].demands[:1]) for number in RELEASED["rules"]} == RELEASED["rules"]
 
 
-def test_report_on_a_program_keeps_its_keys():
+def test_checker_json_report_keeps_its_released_keys():
     exchange = BROKEN["C6"]()
     data = json.loads(json.dumps(report_data(CheckReport("client", 7, judged("client", exchange), exchange))))
     assert any(row["messages"] for row in data["rules"])
     assert list(departures(data, RELEASED["program"])) == []
 
 
-def test_list_of_rules_keeps_its_keys(capsys):
+def test_checker_rule_list_json_keeps_its_released_keys(capsys):
     assert main(["check", "list", "--json"]) == 0
     assert list(departures(json.loads(capsys.readouterr().out), RELEASED["list"])) == []
 
 
-def test_rechecking_a_released_record_gives_the_released_keys_and_files(tmp_path, capsys):
+def test_checking_a_recording_from_an_old_release_gives_the_same_json_keys_and_files(tmp_path, capsys):
     shutil.copy(RECORD, tmp_path / "system.record")
     assert main(["check", "system", str(tmp_path), "--json"]) == 1
     data = json.loads(capsys.readouterr().out)
@@ -113,7 +113,7 @@ def test_class_csv_columns_keep_their_order_and_new_ones_are_appended(how, count
     assert row[heads.index("points")] == str(points or len(EVERY_RULE) - 1)  # the older form does not count C17
 
 
-def test_decisions_of_format_1_are_read():
+def test_grading_decisions_file_in_format_1_is_still_readable():
     decisions = read_decisions(FILES / "decisions-1.toml")
     assert {
         group: {rule: (one.result, one.remark) for rule, one in own.items()} for group, own in decisions.items()
@@ -123,13 +123,13 @@ def test_decisions_of_format_1_are_read():
     }
 
 
-def test_decisions_of_format_2_are_read():
+def test_grading_decisions_file_in_format_2_is_still_readable():
     assert read_decisions(FILES / "decisions-2.toml")["g1"]["P20"].hand_in == "0123456789ab"
     assert read_row_corrections(FILES / "decisions-2.toml")["g1"].kinds == {"peer/sync": "time"}
 
 
 @pytest.mark.parametrize("path", sorted(FILES.glob("system-*.record")), ids=lambda path: path.name)
-def test_released_record_is_read_whole(path):
+def test_checker_recording_from_an_old_release_is_read_without_data_loss(path):
     old, new = (
         msgpack.unpackb(zlib.decompress(raw), strict_map_key=False)
         for raw in (path.read_bytes(), encode_record(read_record(path)))
@@ -138,11 +138,11 @@ def test_released_record_is_read_whole(path):
 
 
 @pytest.mark.parametrize("path", sorted(FILES.glob("system-*.record")), ids=lambda path: path.name)
-def test_saved_record_keeps_the_verdict_of_every_rule(path):
+def test_checker_verdicts_for_a_saved_recording_are_unchanged(path):
     frozen = {rule: result for result, rules in VERDICTS[path.name].items() for rule in rules.split()}
     assert judge(read_record(path)).results() == frozen
 
 
 @pytest.mark.parametrize("value", [{}, {"rules": [{"rule": 1}]}])
-def test_comparison_finds_a_missing_key_and_another_type(value):
+def test_json_shape_comparison_detects_missing_keys_and_changed_types(value):
     assert list(departures(value, {"rules": [{"rule": "text"}]}))

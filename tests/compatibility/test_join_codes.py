@@ -14,13 +14,13 @@ PUBLIC_KEYS = {
 
 
 @pytest.mark.parametrize("code", PUBLIC_KEYS)
-def test_key_file_of_a_release_gives_the_same_key_and_code(tmp_path, code):
+def test_key_file_from_an_old_release_gives_the_same_public_key_and_join_code(tmp_path, code):
     write_whole(tmp_path / KEY_FILE, f"{code}\n".encode())
     assert (own_key(tmp_path).public, own_key(tmp_path).code) == (PUBLIC_KEYS[code], code)
 
 
 @pytest.mark.parametrize("code", PUBLIC_KEYS)
-def test_truncated_or_mistyped_code_is_refused(code):
+def test_truncated_or_mistyped_join_code_is_refused(code):
     cut = [code[:end] for end in range(len(code))]
     mistyped = [code[:place] + "ab"[code[place] == "a"] + code[place + 1 :] for place in range(len(code))]
     for wrong in (*cut, *mistyped):
@@ -28,6 +28,6 @@ def test_truncated_or_mistyped_code_is_refused(code):
             read_code(wrong)
 
 
-def test_new_code_has_32_characters():
+def test_new_join_code_has_32_characters():
     key = make_key()
     assert (len(key.code), read_code(key.code)) == (32, key)

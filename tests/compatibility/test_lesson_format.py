@@ -22,7 +22,7 @@ pytestmark = pytest.mark.processes
 FILES = Path(__file__).with_name("files")
 
 
-def test_lesson_of_format_1_keeps_its_meaning():
+def test_lesson_file_in_format_1_is_still_parsed_correctly():
     assert read_own(FILES / "lesson-format-1.md").lesson == Lesson(
         "lesson-format-1.md",
         "Quórum e eleição",
@@ -55,12 +55,12 @@ def test_lesson_of_format_1_keeps_its_meaning():
     )
 
 
-def test_braces_and_a_block_marked_check_stay_text_in_format_1():
+def test_braces_and_check_blocks_are_plain_text_in_lesson_format_1():
     (card,) = read_plan("a.md", "# Sets\n### Is {x} a set?\n```check\nx in {x}\n```\n**Learn.** Yes.").lesson.cards
     assert card == Card("Is {x} a set?", (), None, (), "learn", "Yes.", "x in {x}")
 
 
-def test_lesson_of_format_2_keeps_its_meaning():
+def test_lesson_file_in_format_2_is_still_parsed_correctly():
     lesson = read_own(FILES / "lesson-format-2.md").lesson
     assert card_with_names(lesson.cards[0], DEFAULT_SERVERS_BY_ROLE) == Card(
         "O s3 fica isolado. Quem escreve?",
@@ -76,14 +76,14 @@ def test_lesson_of_format_2_keeps_its_meaning():
     assert lesson.sheet == (("Quantos podem falhar?", "Um."),)
 
 
-def test_link_of_an_older_lesson_leads_to_code_that_has_moved():
+def test_source_link_in_an_old_lesson_resolves_to_the_moved_file():
     (term,) = read_own(FILES / "lesson-format-2.md").lesson.terms
     assert not (PACKAGE / term.code).exists()
     assert source_of(term.code) == (PACKAGE / "core/consensus/replication.py").read_bytes()
 
 
 @pytest.mark.parametrize("release", ["658ad43d", "e558d28a", "ee758638", "7f081f25"])
-def test_link_to_any_function_of_a_released_core_shows_a_function(release):
+def test_source_links_to_functions_from_old_releases_still_resolve(release):
     links = []
     for line in (FILES / f"functions-{release}.txt").read_text("utf-8").splitlines():
         file, *names = line.split()
@@ -92,11 +92,11 @@ def test_link_to_any_function_of_a_released_core_shows_a_function(release):
     assert [link for link in links if not source_of_function(*link).startswith("def ")] == []
 
 
-def test_link_to_a_renamed_method_shows_its_successor():
+def test_source_link_to_a_renamed_method_resolves_to_its_new_name():
     assert source_of_function("machines/consensus/tenure.py", "count").startswith("def advance_commit_index(")
 
 
-def test_lesson_of_format_3_keeps_its_meaning():
+def test_lesson_file_in_format_3_is_still_parsed_correctly():
     lesson = read_own(FILES / "lesson-format-3.md").lesson
     question, picture = lesson.cards
     assert question.explanation == ("Cada servidor guarda uma cópia.",)
@@ -109,7 +109,7 @@ def test_lesson_of_format_3_keeps_its_meaning():
     assert lesson.code == Term("has_quorum", "Aqui ele conta.", "core/consensus/tenure.py")
 
 
-def test_lesson_of_format_4_keeps_its_meaning():
+def test_lesson_file_in_format_4_is_still_parsed_correctly():
     lesson = read_own(FILES / "lesson-format-4.md").lesson
     assert [(card.lens, card.before, card.moves) for card in lesson.cards] == [
         ("sockets", ("subscribe ana sala",), ("subscribe ana sala", "publish s1 sala2 Bom dia")),
@@ -125,12 +125,12 @@ def test_format_4_keywords_are_treated_as_notes_in_format_3():
     assert [text for _line, text in plan.notes] == ["**Bytes.** N", "M"]
 
 
-def test_progress_of_format_1_keeps_its_meaning(tmp_path):
+def test_lesson_progress_file_in_format_1_is_still_readable(tmp_path):
     shutil.copy(FILES / "progress-1.json", tmp_path / "progress.json")
     assert ProgressFile(tmp_path).read() == Progress(1, "clocks", 2, ("first-chat", "failover"), ("failover",))
 
 
-def test_saved_guide_keeps_released_paths_and_links_in_moved_pages_work(tmp_path):
+def test_saved_guide_still_has_the_file_paths_of_old_releases_with_working_links(tmp_path):
     assert run("guide", "--save", tmp_path).returncode == 0
     released = (FILES / "guide-paths.txt").read_text("utf-8").split()
     assert len(released) > 300
@@ -142,7 +142,7 @@ def test_saved_guide_keeps_released_paths_and_links_in_moved_pages_work(tmp_path
     assert (tmp_path / "lessons/pt/clocks.txt").read_bytes() == (tmp_path / "pt/lessons/clocks.txt").read_bytes()
 
 
-def test_merged_page_name_opens_the_chapter_that_replaced_it():
+def test_old_name_of_a_merged_guide_page_opens_the_replacement_chapter():
     assert "coreto tap project/" in json.loads(run("guide", "tap", "--json").stdout)["text"]
 
 

@@ -23,7 +23,7 @@ RELEASED_NAMES = [
 """The public classes and functions of the releases. A line of the file has a module, and then its names."""
 
 
-def test_every_released_path_imports_the_current_module():
+def test_every_module_path_from_old_releases_imports_the_current_module():
     for name in (name for name in RELEASED if name != "coreto"):
         current = "coreto." + current_path(name.removeprefix("coreto."))
         assert importlib.import_module(name) is importlib.import_module(current)
@@ -39,17 +39,17 @@ def test_every_released_class_and_function_can_be_imported_from_its_released_pat
     assert missing == []
 
 
-def test_tables_list_only_released_paths_and_names():
+def test_import_alias_tables_list_only_paths_and_names_that_were_released():
     assert not [former for former in MOVED if f"coreto.{former}" not in RELEASED]
     released = {(current_path(path.removeprefix("coreto.")), name) for path, name in RELEASED_NAMES}
     assert not [(path, name) for path, names in RENAMED.items() for name in names if (path, name) not in released]
 
 
-def test_index_lists_exactly_the_modules_that_have_former_names():
+def test_index_of_modules_with_renamed_symbols_matches_the_alias_table():
     assert set(RENAMED) == WITH_FORMER_NAMES
 
 
-def test_tables_of_names_load_only_when_a_name_is_missing():
+def test_import_alias_table_is_loaded_only_when_an_old_name_is_imported():
     program = """
 import sys
 import coreto.cli.launch.up, coreto.prompt.session, coreto.teaching.manual
@@ -63,7 +63,7 @@ print(loaded())
     assert printed.split() == ["finder,former_paths", "finder,former_names,former_paths"]
 
 
-def test_old_name_resolves_only_to_its_current_object():
+def test_every_renamed_symbol_is_still_importable_under_its_old_name():
     for path, names in RENAMED.items():
         module = importlib.import_module(f"coreto.{path}")
         for former_name in names:
@@ -72,12 +72,12 @@ def test_old_name_resolves_only_to_its_current_object():
             assert getattr(module, former_name) is todays_object, f"{path}:{former_name}"
 
 
-def test_name_that_never_existed_is_not_found_in_a_module_with_former_names():
+def test_importing_an_unknown_name_from_a_module_with_aliases_raises_import_error():
     with pytest.raises(ImportError, match="Nothing"):
         from coreto.core.client.endpoint_choice import Nothing  # noqa: F401 -- the import is the test
 
 
-def test_former_path_works_as_the_first_import_of_a_program():
+def test_old_module_paths_can_be_imported_in_a_fresh_interpreter():
     program = """
 from coreto.machines.consensus.replica import Replica
 from coreto.cli import places
@@ -88,6 +88,6 @@ print(Replica.__module__, places.__name__, coreto.check.system.course.Course.__n
     assert printed.split() == ["coreto.core.consensus.replica", "coreto.cli.launch.role_options", "SystemSteps"]
 
 
-def test_module_that_never_existed_is_not_found_below_a_former_package():
+def test_importing_an_unknown_module_from_a_renamed_package_fails():
     with pytest.raises(ModuleNotFoundError, match=r"coreto\.machines\.nothing"):
         importlib.import_module("coreto.machines.nothing")

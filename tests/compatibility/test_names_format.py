@@ -19,7 +19,7 @@ CODE = "kfm7-pqa3-zzt9-wec4"
     ("name", "code"),
     [("data-4441832d", ""), *((f"data-{name}", CODE) for name in ("format-9", "4b881d99", "format-11"))],
 )
-def test_folder_keeps_its_messages_and_protects_the_same_names(name, code, new_cluster, tmp_path):
+def test_old_data_folder_keeps_its_messages_and_protected_user_names(name, code, new_cluster, tmp_path):
     with new_cluster("--data", unpacked(name, tmp_path)) as cluster, Client(cluster.broker) as client:
         assert client.users() == ["ana", "bia", "caio"]
         assert client.protected_names() == (["ana"] if code else [])
@@ -36,7 +36,7 @@ def test_folder_keeps_its_messages_and_protects_the_same_names(name, code, new_c
         assert cluster.end() == 0
 
 
-def test_folder_of_the_release_0_3_0_keeps_its_names_and_codes(new_cluster, tmp_path):
+def test_data_folder_from_release_0_3_0_keeps_its_user_names_and_name_codes(new_cluster, tmp_path):
     """ana and Lara have protected names, and Iara was locked out by Lara's. The teacher has freed bia's name and closed
     the class, and duda came after that. `kill -9` left the folder."""
     codes = {"ana": CODE, "bia": "abc2-def3-ghj4-kmn5", "Lara": "msg2-msg3-msg4-msg5"}
@@ -63,7 +63,7 @@ def test_folder_of_the_release_0_3_0_keeps_its_names_and_codes(new_cluster, tmp_
         assert cluster.end() == 0
 
 
-def test_code_stored_by_the_0_3_0_prompt_is_found(tmp_path, monkeypatch):
+def test_name_code_saved_by_release_0_3_0_is_still_found(tmp_path, monkeypatch):
     monkeypatch.setattr(socket, "gethostname", lambda: "laptop")
     (tmp_path / "4745e0aaaad8eead77f799962a3b27d1.code").write_text(CODE, "ascii")
     assert SavedCodes(tmp_path).code_of("ana") == CODE

@@ -31,20 +31,20 @@ def folder(monkeypatch, tmp_path):
 
 @pytest.mark.parametrize("command", [["export", "lines"], ["diagram"]])
 @pytest.mark.parametrize("way", ["flag", "variable", "file"])
-def test_channel_in_the_settings_filters_a_journal(folder, monkeypatch, command, way):
+def test_channel_setting_filters_a_journal_in_compatibility_mode(folder, monkeypatch, command, way):
     (folder / "coreto.toml").write_text(f'channel = "geral"\nolder-forms = {str(way == "file").lower()}\n')
     if way == "variable":
         monkeypatch.setenv("CORETO_OLDER_FORMS", "1")
     assert parse([*command, "run.jsonl", *["--older-forms"] * (way == "flag")]).channel == "geral"
 
 
-def test_empty_dialect_is_accepted_with_a_warning(folder, capsys):
+def test_empty_dialect_file_is_accepted_with_a_warning(folder, capsys):
     (folder / "mine.toml").write_text("# nothing yet\n")
     assert chosen_dialect(parse(["up", "--dialect", "mine.toml"])) is None
     assert capsys.readouterr().err == "The dialect mine.toml is empty, so it translates nothing.\n"
 
 
-def test_dialect_with_an_ineffective_entry_needs_the_flag(folder, capsys):
+def test_dialect_file_with_a_useless_entry_is_accepted_only_in_compatibility_mode(folder, capsys):
     (folder / "mine.toml").write_text("[requests.keys]\napelido = 'user'\nidade = 'age'\n")
     with pytest.raises(SystemExit):
         parse(["up", "--dialect", "mine.toml"])
@@ -53,14 +53,14 @@ def test_dialect_with_an_ineffective_entry_needs_the_flag(folder, capsys):
 
 
 @pytest.mark.parametrize("flags", [(), ("--older-forms",)])
-def test_journal_has_a_line_for_every_event_only_with_the_flag(tmp_path, flags):
+def test_journal_has_one_line_per_event_only_in_compatibility_mode(tmp_path, flags):
     path = tmp_path / "run.jsonl"
     ran("play", "S33-everybody-dead", "--to-the-end", "--journal", path, *flags)
     lines = [json.loads(line) for line in path.read_text("utf-8").splitlines()[1:]]
     assert (len(lines) == len(read_journal(path)[1])) == bool(flags)
 
 
-def test_service_has_no_page_with_the_flag(new_cluster):
+def test_headless_cluster_has_no_web_interface_in_compatibility_mode(new_cluster):
     cluster = new_cluster("--ephemeral", "--servers", "1", "--older-forms")
     cluster.begin()
     cluster.wait_ready()
@@ -79,7 +79,9 @@ def test_service_log_shows_the_web_address_without_the_teachers_key():
 
 
 @pytest.mark.parametrize("flags", [(), ("--processes",)])
-def test_flag_reports_channel_changes_as_numbered_messages(new_cluster, context, tmp_path, flags):
+def test_channel_changes_are_published_as_numbered_messages_in_compatibility_mode(
+    new_cluster, context, tmp_path, flags
+):
     """A window of 048bf916 marks every publication without a number as not confirmed."""
     cluster = new_cluster("--data", tmp_path / "data", "--servers", "1", "--older-forms", *flags)
     cluster.begin()

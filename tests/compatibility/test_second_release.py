@@ -18,7 +18,7 @@ pytestmark = pytest.mark.processes
 
 
 @pytest.mark.parametrize("kind", ["data", "backup"])
-def test_folder_keeps_messages_channels_and_the_decisions_of_the_teacher(kind, new_cluster, connect, tmp_path):
+def test_second_release_data_folder_keeps_messages_channels_and_moderation(kind, new_cluster, connect, tmp_path):
     data = unpacked(f"{kind}-048bf916", tmp_path)
     if kind == "backup":
         backup, data = data, tmp_path / "restored"
@@ -53,7 +53,7 @@ def test_folder_keeps_messages_channels_and_the_decisions_of_the_teacher(kind, n
     assert cluster.end() == 0
 
 
-def test_journal_is_drawn_and_exported_whole(tmp_path):
+def test_second_release_journal_can_still_be_drawn_and_exported(tmp_path):
     journal = tmp_path / "journal.jsonl"
     journal.write_bytes(lzma.decompress((FILES / "journal-048bf916.jsonl.xz").read_bytes()))
     assert "s3" in ran("diagram", journal, "--around", "kill")
@@ -61,11 +61,11 @@ def test_journal_is_drawn_and_exported_whole(tmp_path):
     ran("export", "page", journal, "--output", tmp_path / "page.html")
 
 
-def test_scenario_has_no_errors():
+def test_second_release_scenario_file_is_still_valid():
     ran("scenario", "check", FILES / "scenario-048bf916.toml")
 
 
-def test_dialect_translates_requests_and_replies(new_cluster, connect):
+def test_second_release_dialect_file_still_translates_requests_and_replies(new_cluster, connect):
     cluster = new_cluster("--ephemeral", "--dialect", FILES / "dialect-048bf916.toml")
     cluster.begin()
     cluster.wait_ready()
@@ -73,14 +73,14 @@ def test_dialect_translates_requests_and_replies(new_cluster, connect):
     assert (reply["status"], reply["certo"]) == ("ok", True)
 
 
-def test_check_file_names_all_three_programs(tmp_path):
+def test_second_release_checker_config_still_defines_client_server_and_reference(tmp_path):
     shutil.copy(FILES / "check-048bf916.toml", tmp_path / "check.toml")
     found = read_submission(tmp_path)
     assert (found.client.build, found.client.type[1]) == ("npm install", ("Texto", "{text}"))
     assert (found.server.run, found.reference.run) == (("python", "server.py", "{name}"), "./reference {port}")
 
 
-def test_settings_are_obeyed(monkeypatch):
+def test_second_release_settings_file_is_still_applied(monkeypatch):
     monkeypatch.setenv("CORETO_CONFIG", str(FILES / "settings-048bf916.toml"))
     monkeypatch.delenv("CORETO_LANG", raising=False)
     options = parse(["up"])

@@ -7,7 +7,7 @@ from coreto.journal.events import SnapshotChanged, TablesDiscarded
 from coreto.journal.file import read_journal
 
 
-def test_journal_of_version_4_keeps_the_steps_of_a_snapshot(tmp_path):
+def test_snapshot_events_in_a_version_4_journal_are_still_readable(tmp_path):
     path = tmp_path / "journal.jsonl"
     path.write_bytes(lzma.decompress((Path(__file__).with_name("files") / "journal-format-4.jsonl.xz").read_bytes()))
     header, events = read_journal(path)
@@ -15,7 +15,7 @@ def test_journal_of_version_4_keeps_the_steps_of_a_snapshot(tmp_path):
     assert (header.version, steps) == (4, [("begun", "s2", 13), ("installed", "s2", 19)])
 
 
-def test_version_5_journal_keeps_the_reason_for_discarding_tables(tmp_path):
+def test_tables_discarded_event_in_a_version_5_journal_is_still_readable(tmp_path):
     path = tmp_path / "journal.jsonl"
     path.write_bytes(lzma.decompress((Path(__file__).with_name("files") / "journal-format-5.jsonl.xz").read_bytes()))
     header, events = read_journal(path)

@@ -26,7 +26,7 @@ ROUTES = (
 """The released routes of the web interface. `POST /share` would open it to the network; tests/page holds it."""
 
 
-def test_every_released_name_is_still_declared():
+def test_every_public_name_from_earlier_releases_still_exists():
     released = {line for line in RELEASED if not line.startswith(("json ", "files "))}
     assert len(released) > 1000
     assert sorted(released - set(declared())) == []
@@ -39,7 +39,7 @@ def test_every_released_json_key_is_still_printed():
     assert sorted(released - set(observed())) == []
 
 
-def test_file_commands_keep_their_released_exit_statuses_columns_and_keys():
+def test_offline_commands_keep_their_released_exit_codes_columns_and_json_keys():
     released = {line for line in RELEASED if line.startswith("files ")}
     assert len(released) > 100
     assert sorted(released - set(on_files())) == []

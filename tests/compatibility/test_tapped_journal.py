@@ -9,7 +9,7 @@ from coreto.views.picture.draw import draw_text
 from coreto.views.tapped import changes_of_coordinator, findings_of, hosts_of
 
 
-def test_journal_of_a_tapped_system_keeps_its_meaning(tmp_path):
+def test_version_2_journal_of_captured_traffic_is_still_read_correctly(tmp_path):
     path = tmp_path / "journal.jsonl"
     path.write_bytes(lzma.decompress((Path(__file__).with_name("files") / "journal-format-2.jsonl.xz").read_bytes()))
     header, events = read_journal(path)
@@ -22,7 +22,7 @@ def test_journal_of_a_tapped_system_keeps_its_meaning(tmp_path):
     assert "≈ tick" in draw_text(events)
 
 
-def test_version_3_journal_keeps_message_purposes(tmp_path):
+def test_message_classifications_in_a_version_3_journal_are_still_readable(tmp_path):
     path = tmp_path / "journal.jsonl"
     path.write_bytes(lzma.decompress((Path(__file__).with_name("files") / "journal-format-3.jsonl.xz").read_bytes()))
     header, events = read_journal(path)

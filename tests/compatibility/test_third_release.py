@@ -17,7 +17,7 @@ pytestmark = pytest.mark.processes
 
 
 @pytest.mark.parametrize("name", ["data-4b4d2ac1", "backup-4b4d2ac1", "data-format-8"])
-def test_folder_keeps_messages_channels_and_the_decisions_of_the_teacher(name, new_cluster, tmp_path):
+def test_third_release_data_folder_keeps_messages_channels_and_moderation(name, new_cluster, tmp_path):
     data = unpacked(name, tmp_path)
     if is_backup := name.startswith("backup"):
         backup, data = data, tmp_path / "restored"
@@ -39,14 +39,14 @@ def test_folder_keeps_messages_channels_and_the_decisions_of_the_teacher(name, n
     assert ("coreto restore" in cluster.errors()) != is_backup
 
 
-def test_journal_is_read_and_drawn_whole(tmp_path):
+def test_third_release_journal_can_still_be_read_and_drawn(tmp_path):
     journal = tmp_path / "journal.jsonl"
     journal.write_bytes(lzma.decompress((FILES / "journal-4b4d2ac1.jsonl.xz").read_bytes()))
     assert len(read_journal(journal)[1]) == 1225
     assert "s3" in ran("diagram", journal, "--around", "kill")
 
 
-def test_released_edition_file_keeps_its_overrides():
+def test_third_release_course_edition_file_still_overrides_requirements():
     edition = read_edition(str(FILES / "edition-4b4d2ac1.toml"))
     assert (edition.numbers.heartbeat_messages, edition.demands["election"].part) == (20, 5)
     assert "display" not in edition.demands

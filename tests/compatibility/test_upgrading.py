@@ -44,7 +44,7 @@ def data(tmp_path):
 
 
 @pytest.mark.parametrize("name", FOLDERS)
-def test_backup_changes_neither_the_folder_nor_the_copy(name, tmp_path):
+def test_backup_of_an_old_data_folder_does_not_upgrade_its_format(name, tmp_path):
     before = contents(unpacked(name, tmp_path / "untouched"))
     data = unpacked(name, tmp_path)
     assert main(["backup", str(tmp_path / "copy"), "--data", str(data)]) == 0
@@ -55,7 +55,7 @@ def test_backup_changes_neither_the_folder_nor_the_copy(name, tmp_path):
 @pytest.mark.parametrize(
     "command", ["erase nowhere --yes", "erase ofensa", "reset s1", "reset s1 s2 --yes", "recover --new-cluster"]
 )
-def test_command_that_is_refused_or_not_confirmed_keeps_the_format(data, command, monkeypatch):
+def test_refused_or_unconfirmed_command_does_not_upgrade_the_data_format(data, command, monkeypatch):
     monkeypatch.setattr("sys.stdin.readline", lambda: "no")
     assert main([*command.split(), "--data", str(data)]) == 1
     assert formats(data) == {6}
@@ -67,7 +67,7 @@ def test_recovery_keeps_the_old_files_in_their_format(data):
 
 
 @pytest.mark.parametrize("name", FOLDERS)
-def test_upgrade_backs_up_the_best_server_and_reports_it_once(name, tmp_path):
+def test_upgrade_backs_up_the_most_up_to_date_server_and_prints_one_notice(name, tmp_path):
     before = contents(unpacked(name, tmp_path / "untouched"))
     data = unpacked(name, tmp_path)
     (said,) = upgraded(data)

@@ -67,7 +67,7 @@ def test_corrected_time_includes_the_part_of_the_correction_still_to_come():
     assert clock.read_corrected(60.0) == clock.read(60.0)
 
 
-def test_new_correction_is_added_to_the_current_one():
+def test_overlapping_clock_corrections_add_up():
     clock = ApplicationClock(0.0)
     clock.correct(10.0, 0.1)
     clock.correct(10.5, -0.05)
@@ -159,7 +159,7 @@ def test_a_slewed_clock_never_goes_backwards(corrections, ppm):
 
 
 @given(st.lists(st.tuples(st.floats(-10, 10), st.floats(0, 5)), max_size=8))
-def test_every_correction_is_completed(corrections):
+def test_every_clock_correction_is_eventually_applied_in_full(corrections):
     clock, now = ApplicationClock(UNIX), 100.0
     for seconds, wait in corrections:
         clock.correct(now, seconds)

@@ -6,13 +6,13 @@ from hypothesis import strategies as st
 from coreto.core.deadlines import Deadlines
 
 
-def test_empty_collection_has_no_next_deadline():
+def test_empty_deadline_queue_has_no_next_deadline():
     deadlines: Deadlines[str] = Deadlines()
     assert deadlines.pop_expired(1e9) == []
     assert deadlines.earliest() == float("inf")
 
 
-def test_each_key_becomes_due_only_once():
+def test_deadline_queue_returns_each_expired_key_only_once():
     deadlines: Deadlines[str] = Deadlines()
     deadlines.add(5.0, "a")
     assert deadlines.pop_expired(4.999) == []
@@ -20,7 +20,7 @@ def test_each_key_becomes_due_only_once():
     assert deadlines.pop_expired(5.0) == []
 
 
-def test_keys_with_the_same_deadline_need_not_be_comparable():
+def test_deadline_queue_accepts_unorderable_keys_with_equal_deadlines():
     deadlines: Deadlines[object] = Deadlines()
     first, second = object(), object()
     deadlines.add(1.0, first)

@@ -7,7 +7,7 @@ from coreto.journal.events import BrokerOpened
 from coreto.texts import Sentence
 
 
-def test_effects_are_frozen_values():
+def test_effect_objects_are_immutable_and_compare_by_value():
     assert ReplyTo((b"a", b""), b"x") == ReplyTo((b"a", b""), b"x")
     with pytest.raises(AttributeError):
         Probe(b"link").link = b"other"  # type: ignore[misc]

@@ -9,18 +9,18 @@ from coreto.wire.limits import CLOCK_AHEAD_MAX, CLOCK_MAX
 steps = st.lists(st.none() | st.integers(0, CLOCK_MAX), max_size=30)
 
 
-def test_each_sent_message_has_a_greater_value_than_the_one_before():
+def test_lamport_clock_increments_on_every_send():
     clock = Lamport()
     assert [clock.send(), clock.send(), clock.send()] == [1, 2, 3]
 
 
-def test_message_sent_after_a_received_one_has_a_greater_value():
+def test_lamport_timestamp_of_a_send_exceeds_any_received_timestamp():
     clock = Lamport(3)
     clock.receive(10)
     assert clock.send() > 10
 
 
-def test_receiving_a_message_does_not_add_one_to_the_clock():
+def test_lamport_clock_takes_the_maximum_on_receive_without_incrementing():
     """The course protocol counts only sending: a receipt takes max(own, received), without adding 1 (protocol.md
     §5)."""
     clock = Lamport(3)
@@ -28,14 +28,14 @@ def test_receiving_a_message_does_not_add_one_to_the_clock():
     assert clock.value == 10
 
 
-def test_highest_received_value_is_still_known_after_a_send():
+def test_lamport_clock_remembers_its_value_at_the_last_receive():
     clock = Lamport(3)
     clock.receive(10)
     clock.send()
     assert (clock.value_at_last_receive, clock.value) == (10, 11)
 
 
-def test_lower_received_value_does_not_lower_the_clock():
+def test_lamport_clock_ignores_a_lower_received_timestamp():
     clock = Lamport(10)
     clock.receive(3)
     assert clock.value == 10
@@ -51,13 +51,13 @@ def test_the_clock_condition_holds_along_a_chain_of_messages():
     assert first < second < three.send()
 
 
-def test_message_without_a_value_does_not_change_the_clock():
+def test_message_without_a_timestamp_does_not_change_the_lamport_clock():
     clock = Lamport(5)
     clock.receive(None)
     assert clock.value == 5
 
 
-def test_external_value_more_than_a_million_ahead_is_ignored():
+def test_lamport_clock_ignores_an_untrusted_timestamp_more_than_a_million_ahead():
     """protocol.md §4, 3: otherwise one absurd number would spread to all clocks."""
     clock = Lamport(5)
     clock.receive_external(5 + CLOCK_AHEAD_MAX)
@@ -67,14 +67,14 @@ def test_external_value_more_than_a_million_ahead_is_ignored():
     assert clock.value == 5
 
 
-def test_new_role_takes_over_a_high_value_from_its_cluster():
+def test_lamport_clock_accepts_any_high_timestamp_from_its_own_cluster():
     """An idle cluster counts to a million within hours."""
     clock = Lamport()
     clock.receive(CLOCK_MAX - 10)
     assert clock.send() == CLOCK_MAX - 9
 
 
-def test_client_cannot_exhaust_the_clock_with_many_messages():
+def test_client_cannot_overflow_the_lamport_clock_with_repeated_large_jumps():
     clock = Lamport()
     for _ in range(10_000):
         clock.receive_external(clock.value + CLOCK_AHEAD_MAX)
@@ -83,7 +83,7 @@ def test_client_cannot_exhaust_the_clock_with_many_messages():
     assert clock.value < 2 * CLOCK_AHEAD_MAX + 10_000
 
 
-def test_external_values_can_move_the_clock_again_after_it_was_used():
+def test_lamport_clock_budget_for_untrusted_jumps_is_refilled_by_each_send():
     clock = Lamport()
     clock.receive_external(CLOCK_AHEAD_MAX)
     clock.receive_external(CLOCK_AHEAD_MAX + 1)
@@ -93,7 +93,7 @@ def test_external_values_can_move_the_clock_again_after_it_was_used():
     assert clock.value == CLOCK_AHEAD_MAX + 1 + JUMP_BUDGET_PER_SEND
 
 
-def test_clock_stops_at_the_maximum_value():
+def test_lamport_clock_saturates_at_its_maximum_value():
     clock = Lamport(CLOCK_MAX)
     assert clock.send() == CLOCK_MAX
 

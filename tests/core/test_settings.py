@@ -16,7 +16,7 @@ def test_coordinator_without_a_majority_steps_down_before_followers_suspect_it()
     assert DEFAULTS.quorum_timeout <= DEFAULTS.suspect_low
 
 
-def test_answers_arrive_before_a_client_written_in_c_gives_up():
+def test_default_broker_timeout_is_shorter_than_the_five_second_client_timeout():
     """protocol.md §6: C clients wait 5 s."""
     assert DEFAULTS.broker_budget < DEFAULTS.client_attempt <= 5.0
     assert DEFAULTS.hold_max + DEFAULTS.hold_reserve < DEFAULTS.broker_budget
@@ -33,7 +33,7 @@ def test_largest_batch_fits_into_a_peer_frame():
     assert DEFAULTS.batch_bytes + FRAME_BYTES_CLIENT < FRAME_BYTES_PEER
 
 
-def test_settings_are_positive_and_frozen():
+def test_default_settings_are_immutable():
     assert REQUESTS_HELD_MAX > 0
     with pytest.raises(AttributeError):
         DEFAULTS.heartbeat = 5.0  # type: ignore[misc]

@@ -9,7 +9,7 @@ from tests.support.waiting import wait_until
 pytestmark = pytest.mark.processes
 
 
-def test_admin_tool_and_bots_work_and_end_with_the_cluster():
+def test_admin_and_bot_commands_work_in_an_embedded_cluster():
     with LocalCluster(1) as cluster, cluster.client() as client:
         assert [row["name"] for row in cluster.execute("poll-clock")["rows"]] == ["s1"]
         assert cluster.execute("hold-election")["facts"]["coordinator"] == "s1"

@@ -113,7 +113,7 @@ def test_tasks_share_a_subscription_until_another_thread_closes_it(without_polls
     assert [message.seq for message in messages] == list(range(1, last_seq + 1))
 
 
-def test_polls_with_a_timeout_of_0_get_a_stored_message(ana, room):
+def test_async_polling_with_a_zero_timeout_eventually_receives_a_stored_message(ana, room):
     ana.publish("ana", room, "oi")
     subscription = ana.subscribe(channel=room, after=0)
 
@@ -164,7 +164,7 @@ def test_task_cancelled_after_any_number_of_steps_loses_no_message(ana, room):
     assert [message.seq for message in messages] == list(range(1, 41))
 
 
-def test_deleted_channel_raises_in_the_task_and_the_block_closes_the_subscription(ana, room):
+def test_async_subscription_to_a_deleted_channel_raises_and_is_closed_on_exit(ana, room):
     subscription = ana.subscribe(channel=room)
     ana.change_channel("ana", room, remove=True)
 

@@ -113,7 +113,7 @@ def test_retry_with_the_errors_request_id_stores_the_message_once(ana, room, mon
     assert [message.id for message in ana.history(**conversation) if message.message == room] == [error.id]
 
 
-def test_unreachable_error_suggests_an_argument_in_the_api_and_flags_at_the_prompt(monkeypatch):
+def test_unreachable_error_suggests_a_python_argument_in_the_api_and_a_flag_in_the_cli(monkeypatch):
     monkeypatch.setattr("coreto.client.client.CONNECT_SECONDS", 0.0)
     nobody = f"tcp://127.0.0.1:{free_base_port()}"
     with Client(nobody) as client, pytest.raises(UnreachableError, match=r"another `address`\.$"):
@@ -125,12 +125,12 @@ def test_unreachable_error_suggests_an_argument_in_the_api_and_flags_at_the_prom
         chat.users()
 
 
-def test_advice_uses_argument_names_but_leaves_full_commands_unchanged():
+def test_api_error_advice_replaces_flags_with_argument_names_except_in_shell_commands():
     advice = "Use --bind or --data, or run `coreto reset --data x` with --yes."
     assert with_arguments_for_flags(advice) == "Use `base_port` or `data`, or run `coreto reset --data x` with --yes."
 
 
-def test_timeout_is_a_timeout_error_also_in_another_process(ana, room):
+def test_timeout_exception_subclasses_timeout_error_and_survives_pickling(ana, room):
     with pytest.raises(TimeoutError) as caught:
         ana.subscribe(channel=room).receive(0)
     copy = pickle.loads(pickle.dumps(caught.value))

@@ -53,7 +53,7 @@ def test_unclosed_cluster_runs_while_its_subscription_is_referenced():
     wait_until(lambda: not folder.exists(), "the cluster has stopped")
 
 
-def test_given_folder_is_kept_and_has_one_cluster_at_a_time(tmp_path):
+def test_embedded_cluster_locks_its_data_folder_and_keeps_it_after_closing(tmp_path):
     with LocalCluster(1, data=tmp_path / "chat") as cluster:
         with pytest.raises(ClientError, match="Another cluster is using the folder"):
             LocalCluster(data=cluster.data)
@@ -62,19 +62,19 @@ def test_given_folder_is_kept_and_has_one_cluster_at_a_time(tmp_path):
         assert again.client().users() == ["ana"]
 
 
-def test_folder_with_other_files_is_refused(tmp_path):
+def test_embedded_cluster_refuses_a_data_folder_with_unrelated_files(tmp_path):
     (tmp_path / "thesis.txt").touch()
     with pytest.raises(ClientError, match=r"contains other files.* with `data`"):
         LocalCluster(data=tmp_path)
 
 
 @pytest.mark.parametrize("wrong", [{"servers": 0}, {"servers": 10}, {"servers": "3"}, {"base_port": 70_000}])
-def test_out_of_range_number_gives_a_clear_error(wrong):
+def test_embedded_cluster_rejects_out_of_range_arguments(wrong):
     with pytest.raises(ValueError, match=next(iter(wrong))):
         LocalCluster(**wrong)
 
 
-def test_busy_port_is_an_error_only_if_it_was_chosen(local, monkeypatch):
+def test_busy_port_is_an_error_if_set_explicitly_and_skipped_if_picked_automatically(local, monkeypatch):
     monkeypatch.setattr("coreto.net.sockets.REBIND_SECONDS", 0.0)
     with pytest.raises(ClientError, match=r"in use.*base_port"):
         LocalCluster(1, base_port=port_of(local))
@@ -96,11 +96,11 @@ def test_raw_sockets_can_connect_to_a_local_cluster(local, ana, room):
             wait_until(lambda: len(reference.ask("list")["list"]) == 3, "the reference lists the servers")
 
 
-def test_command_returns_its_data(local, room):
+def test_embedded_cluster_execute_returns_the_commands_result(local, room):
     assert local.execute(f"publish {room} oi", user="bia")["message"]["seq"] == 1
 
 
-def test_log_lists_what_earlier_commands_have_done(local):
+def test_log_command_lists_the_events_caused_by_earlier_commands(local):
     local.execute("kill s1")
     local.execute("restart s1")
     texts = [row["text"] for row in local.execute("log")["rows"]]
@@ -108,7 +108,7 @@ def test_log_lists_what_earlier_commands_have_done(local):
     assert len(local.execute("log 1")["rows"]) == 1
 
 
-def test_commands_see_the_users_messages_without_an_open_channel(local, ana, room):
+def test_search_and_unread_commands_work_in_an_embedded_cluster_with_no_open_channel(local, ana, room):
     ana.login("dora")
     ana.mark_place("dora", room, joined=True)
     ana.publish("ana", room, "needle")
@@ -118,7 +118,7 @@ def test_commands_see_the_users_messages_without_an_open_channel(local, ana, roo
     assert "ana" in [row["user"] for row in local.execute("who", user="dora")["rows"]]
 
 
-def test_thread_that_outlives_the_main_one_can_ask_all_servers(tmp_path):
+def test_embedded_cluster_still_runs_commands_after_the_main_thread_exits(tmp_path):
     program = """
         import threading
         from coreto import LocalCluster
@@ -137,19 +137,19 @@ def test_thread_that_outlives_the_main_one_can_ask_all_servers(tmp_path):
     ("library", "module", "question"),
     [("gevent", "gevent.monkey", "is_module_patched"), ("eventlet", "eventlet.patcher", "is_monkey_patched")],
 )
-def test_start_with_green_threads_is_refused(monkeypatch, library, module, question):
+def test_embedded_cluster_refuses_to_start_under_green_threads(monkeypatch, library, module, question):
     monkeypatch.setitem(sys.modules, module, SimpleNamespace(**{question: lambda _module: True}))
     with pytest.raises(ClientError, match=f"{library} has replaced"):
         LocalCluster(1)
 
 
-def test_start_with_a_stopped_clock_is_refused(monkeypatch):
+def test_embedded_cluster_refuses_to_start_if_time_is_frozen(monkeypatch):
     monkeypatch.setattr("coreto.embedded.patched_python.time", SimpleNamespace(monotonic=lambda: 1.0, sleep=time.sleep))
     with pytest.raises(ClientError, match="freezegun"):
         LocalCluster(1)
 
 
 @pytest.mark.parametrize(("line", "cause"), [("kill s9", "s9"), ("kil s1", "/kill"), ("message ana oi", "user=")])
-def test_failed_command_raises_its_cause(local, line, cause):
+def test_embedded_cluster_execute_raises_an_error_that_explains_a_failed_command(local, line, cause):
     with pytest.raises(RefusedError, match=cause):
         local.execute(line)

@@ -33,7 +33,7 @@ def test_readme_example_prints_its_message_and_leaves_no_files(tmp_path):
     assert not list(folder.iterdir())
 
 
-def test_bot_example_answers(local, ana):
+def test_documented_bot_example_replies_to_a_direct_message(local, ana):
     with subprocess.Popen([sys.executable, "-c", BOT, local.broker], stdout=subprocess.PIPE, text=True) as bot:
         try:
             assert bot.stdout
@@ -45,18 +45,18 @@ def test_bot_example_answers(local, ana):
             bot.kill()
 
 
-def test_fixture_example_passes(tmp_path, monkeypatch):
+def test_documented_pytest_fixture_example_passes(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     (tmp_path / "test_chat.py").write_text(FIXTURE, "utf-8")
     assert "1 passed" in run_python(tmp_path, "-m", "pytest", "test_chat.py")
 
 
-def test_notebook_draws_the_election(tmp_path):
+def test_documented_notebook_example_draws_an_election_diagram(tmp_path):
     run_python(tmp_path, "-c", NOTEBOOK)
     assert "announces itself as coordinator" in (tmp_path / "election.svg").read_text("utf-8")
 
 
-def test_asyncio_example_receives(tmp_path):
+def test_documented_asyncio_example_receives_messages_from_two_channels(tmp_path):
     assert sorted(run_python(tmp_path, "-c", ASYNCIO).splitlines()) == ["lab oi", "sala oi"]
 
 
@@ -78,7 +78,7 @@ def test_examples_pass_strict_mypy(tmp_path):
     assert checked.stdout == f"Success: no issues found in {len(files)} source files\n", checked.stderr
 
 
-def test_example_of_the_clients_docstring_works_in_a_new_cluster_and_again(local, ana):
+def test_client_docstring_example_can_run_twice_on_a_new_cluster(local, ana):
     example = textwrap.dedent(str(Client.__doc__).split("\n\n")[1]).replace("tcp://127.0.0.1:5555", local.broker)
     exec(f"{example}\n{example}", {"Client": Client})
     assert [row.message for row in ana.history(channel="geral")] == ["oi", "oi"]
@@ -92,5 +92,5 @@ def test_manual_uses_only_exported_names():
         assert getattr(coreto, name)
 
 
-def test_importing_the_package_loads_no_sockets(tmp_path):
+def test_importing_coreto_does_not_import_zmq_or_msgspec(tmp_path):
     assert run_python(tmp_path, "-c", "import coreto, sys; print({'zmq', 'msgspec'} & set(sys.modules))") == "set()\n"

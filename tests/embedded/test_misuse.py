@@ -33,7 +33,7 @@ def test_unclosed_clients_in_reference_cycles_free_their_sockets(local, ana, roo
 
 @pytest.mark.nightly("interrupts a read once at each of its steps")
 @pytest.mark.filterwarnings("ignore::ResourceWarning")  # pyzmq's, for a socket that was being opened
-def test_ctrl_c_at_any_step_of_a_first_read_loses_nothing(ana, room):
+def test_ctrl_c_at_any_point_in_the_first_receive_loses_no_message(ana, room):
     ana.publish("ana", room, "oi")
     for step in range(1, 2000, 7):
         with ana.subscribe(channel=room, after=0) as messages:
@@ -102,7 +102,7 @@ def test_closed_client_with_a_shared_context_reconnects(local, ana):
 
 
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="Windows has no fork")
-def test_forked_child_uses_the_client_and_its_exit_leaves_the_unclosed_cluster_alone(tmp_path):
+def test_forked_child_can_use_the_client_and_exit_without_stopping_the_parents_cluster(tmp_path):
     program = """
         import os, sys
         from coreto import LocalCluster
@@ -139,7 +139,7 @@ def test_forked_child_uses_the_client_and_its_exit_leaves_the_unclosed_cluster_a
 
 
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="Windows has no fork")
-def test_forked_child_releases_the_ports_and_folder_but_keeps_its_own_socket(tmp_path):
+def test_forked_child_does_not_hold_the_clusters_ports_or_folder_lock(tmp_path):
     program = """
         import os, socket
         from coreto import LocalCluster

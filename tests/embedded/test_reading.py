@@ -70,7 +70,7 @@ def check_history(client, where, texts, position_of):
 )
 @given(sizes=st.lists(SIZES, min_size=12, max_size=30))
 @example(sizes=[1, *[TEXT_BYTES] * 25])
-def test_messages_of_any_size_are_read_like_a_list(ana, patient_polls, sizes):
+def test_history_search_and_subscriptions_return_messages_of_any_size_in_order(ana, patient_polls, sizes):
     sender, receiver = new_user(ana), new_user(ana)
     channel = ana.create_channel(f"c{secrets.token_hex(4)}")["channel"]
     texts = [text_of(number, size) for number, size in enumerate(sizes)]
@@ -106,7 +106,7 @@ def test_history_after_a_seq_past_the_end_is_empty(ana, room):
     assert ana.history(channel=room, after=2) == []
 
 
-def test_history_prefers_the_channel_and_takes_limit_0_as_the_default(ana, room, caplog):
+def test_history_ignores_user_filters_given_a_channel_and_treats_limit_0_as_the_default(ana, room, caplog):
     for number in range(101):
         ana.publish("ana", room, str(number))
     messages = ana.history(channel=room, user="ana", peer="bia", limit=0)
@@ -142,14 +142,14 @@ def test_channel_deleted_between_two_pages_is_an_error(ana, room, between_pages)
         ana.history(channel=room)
 
 
-def test_giving_up_between_two_pages_ends_only_that_call(ana, room, between_pages):
+def test_cancelling_a_paginated_history_read_does_not_affect_later_calls(ana, room, between_pages):
     between_pages.append(ana.give_up)
     with pytest.raises(GivenUpError):
         ana.history(channel=room)
     assert len(ana.history(channel=room)) == 14
 
 
-def test_places_lists_more_conversations_than_fit_into_a_reply(ana):
+def test_client_lists_all_conversations_even_if_they_span_several_replies(ana):
     user = new_user(ana)
     channels = [f"{user}-{number}" for number in range(2 * PLACES_MAX + 3)]
     for channel in channels:
@@ -164,7 +164,7 @@ def test_places_lists_more_conversations_than_fit_into_a_reply(ana):
     assert [conversation.place for conversation in ana.places(user, after=state.index).places] == [channels[1]]
 
 
-def test_topics_that_do_not_fit_into_a_reply_are_all_returned(ana, monkeypatch):
+def test_client_returns_all_channel_topics_even_if_they_span_several_replies(ana, monkeypatch):
     for module in ("core.chat.reads", "client.paging"):
         monkeypatch.setattr(f"coreto.{module}.LIST_BYTES_MAX", 3 * TEXT_BYTES)
     topics = {f"topic-{number}": text_of(number, TEXT_BYTES) for number in range(5)}
@@ -175,7 +175,7 @@ def test_topics_that_do_not_fit_into_a_reply_are_all_returned(ana, monkeypatch):
     assert ana.topic_authors() == dict.fromkeys(topics, "ana")
 
 
-def test_endless_list_of_names_is_an_error():
+def test_endlessly_paginated_user_list_raises_a_protocol_error():
     pager = Pager(lambda _service, _query: {"users": ["ana"], "more": True}, "tcp://127.0.0.1:5555")
     with pytest.raises(ProtocolError, match="too long"):
         pager.names("users")

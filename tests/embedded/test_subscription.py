@@ -24,7 +24,7 @@ def idle(messages, seconds=0.05):
     return str(caught.value)
 
 
-def test_client_finds_the_proxy_and_needs_no_polls(local, room, monkeypatch):
+def test_subscription_discovers_the_proxy_and_receives_messages_without_polling(local, room, monkeypatch):
     monkeypatch.setattr("coreto.client.subscription_driver.POLL_INTERVAL", 1e12)
     monkeypatch.setattr("coreto.client.subscription_driver.TAIL_POLL", 1e12)
     with Client(local.broker, settings=Settings(tail_poll=1e12)) as client:
@@ -61,7 +61,7 @@ def test_poll_gets_a_message_while_the_proxy_is_paused(local, ana, room, patient
         local.execute("restart proxy")
 
 
-def test_polling_a_stopped_cluster_waits_once_and_reports_no_response(tmp_path, caplog, monkeypatch):
+def test_polling_a_stopped_cluster_reports_no_response_and_blocks_only_the_first_time(tmp_path, caplog, monkeypatch):
     port = free_base_port()
     with Client(f"localhost:{port}", settings=Settings(client_deadline=SECONDS)) as client:
         with LocalCluster(1, data=tmp_path / "chat", base_port=port) as cluster:
@@ -84,7 +84,7 @@ def test_polling_a_stopped_cluster_waits_once_and_reports_no_response(tmp_path, 
     assert "is not serving" not in caplog.text
 
 
-def test_multi_channel_subscription_honours_after_and_survives_a_deletion(ana, room, patient_polls):
+def test_multi_channel_subscription_honours_start_positions_and_survives_a_channel_deletion(ana, room, patient_polls):
     other = ana.create_channel(f"{room}-2", "ana")["channel"]
     for channel in (room, other, room, other):
         ana.publish("ana", channel, "old")
@@ -117,7 +117,7 @@ def test_many_channels_need_no_more_requests_than_one(ana, room, monkeypatch, pa
     assert len(services) < 10, "two to subscribe, two with messages, and the polls"
 
 
-def test_unknown_channel_among_several_is_refused_by_name(ana, room):
+def test_subscribing_to_several_channels_fails_with_the_name_of_the_unknown_one(ana, room):
     with pytest.raises(RefusedError, match="nowhere"):
         ana.subscribe(channel=[room, "nowhere"])
 
@@ -152,7 +152,7 @@ def test_slow_reader_fetches_only_one_page_ahead(ana, room, monkeypatch):
         assert max(asked) < seq + 3
 
 
-def test_renamed_channel_is_followed_although_another_takes_its_name(ana, room):
+def test_subscription_follows_a_renamed_channel_even_if_its_old_name_is_reused(ana, room):
     messages = ana.subscribe(channel=room)
     ana.change_channel("ana", room, rename=f"{room}-2")
     ana.create_channel(room)
@@ -161,7 +161,7 @@ def test_renamed_channel_is_followed_although_another_takes_its_name(ana, room):
     assert [messages.receive(SECONDS)] == ana.history(channel=f"{room}-2")
 
 
-def test_deleted_channel_is_an_error_although_another_takes_its_name(ana, room):
+def test_subscription_to_a_deleted_channel_raises_even_if_the_name_is_reused(ana, room):
     messages = ana.subscribe(channel=room)
     idle(messages)
     ana.change_channel("ana", room, remove=True)
@@ -172,7 +172,7 @@ def test_deleted_channel_is_an_error_although_another_takes_its_name(ana, room):
             messages.receive(SECONDS)
 
 
-def test_name_that_becomes_protected_is_read_only_with_its_code(local, ana):
+def test_subscription_to_a_user_needs_the_name_code_once_the_name_is_protected(local, ana):
     owner = local.client()
     owner.login("bia")
     own, foreign = owner.subscribe(user="bia"), ana.subscribe(user="bia")

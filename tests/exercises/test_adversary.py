@@ -61,7 +61,7 @@ def test_program_without_the_rare_bug_passes_the_same_seeds(program, timers):
         ("paxos-chat", "on_promise: self.proposal is None → True", 12),
     ],
 )
-def test_mutant_that_needs_a_brief_run_is_caught_by_a_default_seed(program, name, seed):
+def test_default_seeds_catch_mutants_that_only_short_simulation_runs_expose(program, name, seed):
     source = next(mutant.source for mutant in mutants_of(PROGRAMS[program]) if mutant.name.startswith(name))
     assert seed in DEFAULT_SEEDS
     assert first_broken_rule(source, [seed])
@@ -117,7 +117,7 @@ def test_mutant_that_needs_a_brief_run_is_caught_by_a_default_seed(program, name
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
-def test_occasional_run_catches_its_bug_and_passes_the_correct_program(program, edits, source, rule):
+def test_extra_fault_schedule_catches_its_target_bug_and_passes_the_correct_solution(program, edits, source, rule):
     wrong = Search(Solution(Path("solution.py"), edited(PROGRAMS[program], edits)))
     exercise = wrong.exercise
     schedules = (
@@ -133,7 +133,7 @@ def test_occasional_run_catches_its_bug_and_passes_the_correct_program(program, 
     assert simulate(Solution(Path("solution.py"), PROGRAMS[program]), exercise.judge(schedule)).failure is None
 
 
-def test_runs_of_release_0_7_come_first_in_each_seed():
+def test_each_seed_starts_with_the_same_fault_schedules_as_in_release_0_7():
     digest = hashlib.sha256()
     for exercise in EXERCISES.values():
         for level in range(1, len(exercise.levels) + 1):
@@ -144,7 +144,7 @@ def test_runs_of_release_0_7_come_first_in_each_seed():
     assert digest.hexdigest()[:16] == "73ffe1a1c3d5c41f"
 
 
-def test_first_run_of_each_seed_is_that_of_release_0_6():
+def test_first_fault_schedule_of_each_seed_is_unchanged_since_release_0_6():
     digest = hashlib.sha256()
     for exercise in EXERCISES.values():
         for level in range(1, len(exercise.levels) + 1):
@@ -155,7 +155,7 @@ def test_first_run_of_each_seed_is_that_of_release_0_6():
     assert digest.hexdigest()[:16] == "5606c55f5e33fceb"
 
 
-def test_targeted_run_failure_is_shrunk_and_reproducible_by_seed():
+def test_failure_found_by_targeted_faults_is_minimized_and_reproducible_by_seed():
     source = solution_text("majority-election", {"self.store(epoch=epoch, vote=vote)": "self.store(epoch=epoch)"})
     search = Search(Solution(Path("solution.py"), source))
     failed_runs = (search.test_seed(4, seed) for seed in DEFAULT_SEEDS)
@@ -221,7 +221,7 @@ def check_crashes(steps, title, name, node_count):
     assert name != "berkeley" or node_count not in down
 
 
-def test_coordinator_that_resigns_after_counting_short_timers_is_caught():
+def test_exercise_checker_catches_a_coordinator_that_resigns_periodically():
     edits = {
         "        self.wait()\n        self.set_timer": "        self.wait(); self.beats = 0\n        self.set_timer",
         'if self.role == "leader":\n': 'self.beats += 1\n        if self.role == "leader" and self.beats % 40 < 30:\n',
@@ -230,12 +230,12 @@ def test_coordinator_that_resigns_after_counting_short_timers_is_caught():
     assert failed_run.failure.rule == "coordinator-changes"
 
 
-def test_heavy_but_steady_traffic_is_not_a_flood():
+def test_heavy_but_steady_traffic_is_not_reported_as_a_message_flood():
     source = solution_text("bully-election", {"HEARTBEAT_SECONDS = 0.3": "HEARTBEAT_SECONDS = 0.001"})
     assert first_failure(source, range(2, 3), [1]) is None
 
 
-def test_temporary_raft_duplicates_are_not_a_flood():
+def test_temporary_burst_of_raft_duplicates_is_not_reported_as_a_message_flood():
     search = Search(Solution(Path("solution.py"), PROGRAMS["one-entry-raft"]))
     for level, seed in ((4, 178), (3, 405)):
         run = simulate(search.solution, search.exercise.judge(search.exercise.draw_schedule(level, seed)))
@@ -244,7 +244,7 @@ def test_temporary_raft_duplicates_are_not_a_flood():
         assert max(action_counts.values()) > BUSY_ACTIONS, "this seed must make the traffic heavy"
 
 
-def test_flood_is_blamed_on_the_send_and_not_on_a_reset_timer():
+def test_message_flood_report_points_to_the_send_call_rather_than_a_timer_reset():
     postponing = "for _turn in range(9): self.set_timer('election', 1)"
     echo = f"for peer in self.peers: self.send(peer, {{}}) {BLAMED}"
     source = source_with({"on_start": "self.send(1, {})", "on_message": f"{postponing}\n        {echo}"})
@@ -254,7 +254,7 @@ def test_flood_is_blamed_on_the_send_and_not_on_a_reset_timer():
     assert (failure.rule, solution.lines[failure.line - 1].strip()) == ("flood", echo)
 
 
-def test_flood_is_not_blamed_on_a_shared_send_helper():
+def test_message_flood_report_does_not_point_to_a_shared_broadcast_helper():
     helper = "def broadcast(self):\n        for peer in self.peers: self.send(peer, {})"
     source = source_with({"in_class": helper, "on_start": "self.broadcast()", "on_message": "self.broadcast()"})
     exercise = EXERCISES["bully-election"]
@@ -263,7 +263,7 @@ def test_flood_is_not_blamed_on_a_shared_send_helper():
 
 
 @pytest.mark.nightly("needs a long run; CI has floods that grow quickly")
-def test_slowly_growing_traffic_is_a_flood_blamed_on_its_send():
+def test_slowly_growing_traffic_is_reported_as_a_flood_at_the_responsible_send_call():
     echo = "self.send(sender, message)"
     edits = {"            self.follow(sender)": f"            self.follow(sender)\n        {echo}", "= 0.3": "= 0.05"}
     source = solution_text("bully-election", edits | {'if message["type"] == "ELECTION":': "if False:"})
@@ -273,6 +273,6 @@ def test_slowly_growing_traffic_is_a_flood_blamed_on_its_send():
     assert "actions per second" in failure.sentence
 
 
-def test_each_listed_survivor_is_a_mutant_of_its_program():
+def test_list_of_surviving_mutants_contains_only_mutants_that_exist():
     names = {(program, mutant.name) for program in MUTATED_PROGRAMS for mutant in mutants_of(PROGRAMS[program])}
     assert set(survivors()) - names == set()

@@ -48,25 +48,25 @@ def grade(*arguments):
         ("while True: pass  # <&\x1b", (1, "failure skipped skipped", [0, 0, 0])),
     ],
 )
-def test_each_level_has_a_result_whatever_the_solution_does(line, expected):
+def test_autograder_reports_a_result_for_every_level_even_if_the_solution_misbehaves(line, expected):
     write_files({"mine.py": solution_text("lamport", {"self.clock = clock": line})})
     assert grade("mine.py") == expected
 
 
-def test_submission_folder_gets_partial_credit_with_the_diagram():
+def test_autograder_gives_partial_credit_and_includes_the_failure_diagram():
     write_files(TEACHER)
     write_files({**STUDENT, "second.py": STUDENT["second.py"] + "    retry_seconds = 150", "a.md": ""}, Path("ana"))
     assert grade("ana", "--exercise", "task.py") == (1, "ok failure", [1, 0])
     assert "(lost)" in Path("out.json").read_text("utf-8")
 
 
-def test_missing_solution_replaces_stale_results():
+def test_autograder_overwrites_stale_results_if_the_solution_file_is_missing():
     write_files({"out.json": '{"score": 3}'})
     assert grade("mine.py", "--exercise", "lamport") == (2, "error error error", [None] * 3)
     assert "no such file" in Path("out.xml").read_text("utf-8")
 
 
-def test_interrupted_command_keeps_the_passed_levels(monkeypatch):
+def test_interrupted_autograder_keeps_the_results_of_levels_already_passed(monkeypatch):
     def interrupt(_pool, level, *_arguments):
         if level == 2:
             raise KeyboardInterrupt
@@ -76,7 +76,7 @@ def test_interrupted_command_keeps_the_passed_levels(monkeypatch):
     assert grade("mine.py") == (130, "ok error error", [1, None, None])
 
 
-def test_class_report_has_one_suite_per_row_and_no_overall_grade():
+def test_class_junit_report_has_one_suite_per_submission_and_no_overall_grade():
     write_files({"ana.py": RIGHT, "bia.py": RIGHT + "if:"})
     assert (simulate("."), outcomes()) == (1, ["ok ok ok", "failure failure failure"])
     assert grade(".") == (2, "error", [None])

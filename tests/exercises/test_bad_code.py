@@ -115,7 +115,7 @@ def failure_of(source):
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_bad_code_is_reported_with_its_line(case):
+def test_error_in_a_students_solution_is_reported_with_its_line_number(case):
     rule, parts = CASES[case]
     source = source_with(parts)
     line = parts.get("blamed_line") or source.partition(BLAMED)[0].count("\n") + 1
@@ -133,7 +133,7 @@ def test_bad_code_is_reported_with_its_line(case):
         ("self.store(votes={1})", "only None, booleans, numbers, strings, bytes, and lists and dicts"),
     ],
 )
-def test_wrong_action_arguments_show_the_expected_ones(call, advice):
+def test_calling_a_node_method_with_wrong_arguments_reports_the_expected_ones(call, advice):
     assert advice in failure_of(source_with({"on_start": call})).sentence
 
 
@@ -191,7 +191,7 @@ def test_cached_function_does_not_count_as_shared_memory_or_storage(decorator):
 
 
 @pytest.mark.parametrize("call", ["print(clock)", "pprint.pprint(clock)", "print(clock, file=sys.stderr)"])
-def test_search_hides_the_solutions_print_output(call, capsys):
+def test_exercise_checker_suppresses_the_solutions_print_output(call, capsys):
     edits = {
         "class LamportClock(": "import pprint, sys\nclass LamportClock(",
         "self.clock = clock": f"self.clock = clock; {call}",

@@ -68,7 +68,7 @@ def judged(tmp_path_factory):
     return folder, {Path(row.pop("file")).as_posix(): row for row in data["files"]}, data["skipped"]
 
 
-def test_each_file_gets_its_own_verdict_whatever_the_others_do(judged):
+def test_each_submission_gets_a_verdict_even_if_others_crash(judged):
     _folder, rows, _skipped = judged
     assert {name: (row["result"], row["levels_passed"], row["rule"]) for name, row in rows.items()} == {
         "ana/lamport.py": ("passed", 3, None),
@@ -90,7 +90,7 @@ def test_message_counts_are_compared_with_the_reference_solution(judged):
     assert 0 < ours["messages"] == ours["solution_messages"] == hers["solution_messages"] == hers["messages"] / 2
 
 
-def test_file_without_a_node_is_listed_and_not_run(judged):
+def test_grader_skips_a_python_file_that_defines_no_node_class(judged):
     folder, _rows, skipped = judged
     assert skipped == [str(Path("ana/server.py"))]
     assert not (folder / "was-run").exists()
@@ -100,14 +100,14 @@ def test_students_log_file_does_not_overwrite_a_submission(judged):
     assert (judged[0] / "bia.py").read_bytes() == FILES["bia.py"]
 
 
-def test_bom_crlf_and_latin_1_give_the_row_of_the_clean_file(judged):
+def test_bom_crlf_and_latin_1_encoding_do_not_change_a_submissions_result(judged):
     _folder, rows, _skipped = judged
     assert "relógio" in rows["clean.py"]["sentence"]
     clean, bom, windows = (rows[name] | {"hand_in": ""} for name in ("clean.py", "bom.py", "windows.py"))
     assert clean == bom == windows
 
 
-def test_csv_has_every_row_and_escapes_student_text(judged):
+def test_grades_csv_has_a_row_per_submission_and_escapes_student_text(judged):
     folder, rows, _skipped = judged
     text = (folder / "class.csv").read_text("utf-8")
     table = {row["file"]: row for row in csv.DictReader(io.StringIO(text))}
@@ -168,7 +168,7 @@ def test_every_submission_gets_a_row_with_its_result(tmp_path, monkeypatch):
     assert [row[-1] for row in table] == ["hand_in", *(row["hand_in"] for row in rows)]
 
 
-def test_helper_module_has_no_row(tmp_path, monkeypatch):
+def test_helper_module_is_not_graded_as_a_separate_submission(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     files = {"ana.py": f"import util\n{RIGHT}", "util.py": "LIMIT = 1", "nina.py": "print(1)"}
     _status, rows, _skipped = rows_of(files, ".")
@@ -204,7 +204,7 @@ def test_submission_imports_its_own_files_and_the_library_but_not_classmates_fil
 
 
 @pytest.mark.parametrize("arguments", [["ana"], ["ana/lamport.py"], ["ana/*.py"], ["."]])
-def test_one_students_project_has_one_row_however_it_is_named(arguments, tmp_path, monkeypatch):
+def test_multi_file_project_is_graded_as_one_submission_however_its_path_is_given(arguments, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     base = edited(RIGHT, {'exercise = "lamport"': ""})
     main_file = 'import base\nclass Mine(base.LamportClock):\n    exercise = "lamport"'
@@ -213,11 +213,11 @@ def test_one_students_project_has_one_row_however_it_is_named(arguments, tmp_pat
     assert (entry.file.name.name, entry.file.helpers["base"].source) == ("lamport.py", base)
 
 
-def test_unchanged_starter_is_recognised(judged):
+def test_grader_recognises_an_unchanged_starter_file(judged):
     assert judged[1]["bia.py"]["sentence"].startswith("This is Coreto's starter file, unchanged. Node ")
 
 
-def test_passing_class_shows_a_table_and_progress_without_marking_exercises_solved(tmp_path, monkeypatch):
+def test_grading_a_class_prints_a_table_without_marking_exercises_as_solved(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("ana.py").write_text(RIGHT)
     finished = run("simulate", "*.py", "--csv", "turma.csv", "--excel", "--lang", "pt", "--data", "data")
@@ -237,14 +237,14 @@ def test_passing_class_shows_a_table_and_progress_without_marking_exercises_solv
         (["--csv", "class.csv"], "coreto simulate FOLDER"),
     ],
 )
-def test_wrong_command_for_a_class_is_a_usage_error_with_advice(arguments, advice, tmp_path, monkeypatch):
+def test_invalid_class_grading_arguments_give_a_usage_error_with_advice(arguments, advice, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     finished = run("simulate", *arguments, "--lang", "en")
     assert finished.returncode == 2
     assert advice in finished.stderr
 
 
-def test_ctrl_c_keeps_the_finished_verdicts_in_a_table_of_80_columns(tmp_path, monkeypatch, capsys):
+def test_ctrl_c_during_class_grading_still_outputs_the_finished_results(tmp_path, monkeypatch, capsys):
     def interrupt(_progress):
         raise KeyboardInterrupt
 

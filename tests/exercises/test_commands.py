@@ -40,7 +40,7 @@ def test_learn_writes_the_starter_in_the_users_language_and_never_overwrites_it(
     assert file.read_text() == "my work"
 
 
-def test_exercise_is_remembered_only_after_all_levels_and_seeds_have_passed():
+def test_exercise_is_marked_solved_only_after_all_levels_and_seeds_pass():
     Path("mine.py").write_text(solution_text("lamport"))
     assert coreto("simulate", "mine.py", "--seeds", "0-9").returncode == 0
     assert coreto("simulate", "mine.py", "--level", "1").returncode == 0
@@ -67,7 +67,7 @@ def test_printed_command_reproduces_the_failure_with_prints_and_breakpoints():
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_manual_shows_the_starters_actual_output(language):
+def test_sample_output_in_the_manual_matches_the_starter_codes_real_output(language):
     starter = starter_path("lamport", language)
     shown = starter.with_name("README.md").read_text("utf-8").partition("```text\n")[2].partition("```")[0]
     assert shown
@@ -77,7 +77,7 @@ def test_manual_shows_the_starters_actual_output(language):
     assert "omit" not in output
 
 
-def test_long_failure_repeats_its_summary_and_mentions_omitted_steps():
+def test_long_failure_report_repeats_its_summary_and_mentions_omitted_steps():
     edits = {"self.store(clock=clock)": "self.store(clock=clock); self.set_timer('idle', 0.01); assert clock < 9"}
     Path("mine.py").write_text(solution_text("lamport", edits))
     above, _legend, below = coreto("simulate", "mine.py").stdout.partition("and omits ")
@@ -85,7 +85,7 @@ def test_long_failure_repeats_its_summary_and_mentions_omitted_steps():
     assert "Your code raised AssertionError" in below
 
 
-def test_stalled_run_shows_the_last_steps_and_the_timers():
+def test_report_of_a_stalled_simulation_shows_the_last_steps_and_pending_timers():
     Path("mine.py").write_text("""
 from coreto import Node
 class Stuck(Node):
@@ -162,14 +162,14 @@ def test_file_from_an_old_windows_editor_is_read_and_its_line_is_quoted():
         (["learn", "mine.py"], "coreto simulate mine.py"),
     ],
 )
-def test_wrong_command_is_a_usage_error_with_advice(arguments, advice):
+def test_invalid_exercise_command_gives_a_usage_error_with_advice(arguments, advice):
     Path("mine.py").write_text(solution_text("lamport"))
     finished = coreto(*arguments)
     assert finished.returncode == 2
     assert advice in finished.stderr
 
 
-def test_failure_page_shows_each_steps_variables_as_text(browser):
+def test_html_failure_report_shows_each_steps_variables_with_markup_escaped(browser):
     markup = "</script><img src=x>"
     edits = UNSTORED_CLOCK | {'self.load("clock", 0)': f"0; self.note = {markup!r}"}
     Path("mine.py").write_text(solution_text("lamport", edits))
@@ -192,7 +192,7 @@ def test_guide_of_an_exercise_ends_with_its_solution():
     assert guide.split()[-40:] == solution_text("bully-election").split()[-40:]
 
 
-def test_string_set_order_matches_python_with_hash_seed_0(monkeypatch):
+def test_student_code_always_runs_with_python_hash_seed_0(monkeypatch):
     expression = "''.join(set('abcdefghijklmnop'))"
     monkeypatch.setenv("PYTHONHASHSEED", "0")
     order = subprocess.check_output([sys.executable, "-c", f"print({expression})"], text=True)

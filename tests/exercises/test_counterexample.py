@@ -303,7 +303,7 @@ def is_left_without_timers(step, truth):
 
 
 @every_case
-def test_each_row_in_the_terminal_agrees_with_the_run(case):
+def test_each_row_of_the_text_counterexample_matches_the_simulated_step(case):
     truth = truth_of(case)
     failure = truth.run.failure
     rows = list(truth.rows())
@@ -343,7 +343,7 @@ def test_each_row_in_the_terminal_agrees_with_the_run(case):
 
 
 @every_case
-def test_round_covers_every_repeating_code_path_and_has_no_faults(case):
+def test_loop_shown_in_a_counterexample_covers_every_repeating_code_path_and_has_no_faults(case):
     truth = truth_of(case)
     loop_steps = truth.run.steps[truth.loop.start :] if truth.loop else []
     repeated_ways = {way for way, count in Counter(map(way_of, loop_steps)).items() if count > 1}
@@ -353,7 +353,7 @@ def test_round_covers_every_repeating_code_path_and_has_no_faults(case):
 
 
 @every_case
-def test_steps_before_the_round_show_their_causes_unless_summarised_in_the_notes(case):
+def test_counterexample_shows_the_cause_of_each_step_or_notes_how_many_were_omitted(case):
     truth = copy(truth_of(case))
     whole = relevant_steps(truth.run, is_abridged=False)
     lacking = re.findall(r"omits (\d+) of the steps that led to the loop", " ".join(notes(truth.run)))
@@ -376,7 +376,7 @@ def test_steps_before_the_round_show_their_causes_unless_summarised_in_the_notes
 
 
 @every_case
-def test_notes_agree_with_the_run(case):
+def test_counterexample_notes_match_the_simulated_run(case):
     truth = truth_of(case)
     steps = truth.run.steps
     legend, *sentences = notes(truth.run)
@@ -431,11 +431,11 @@ def check_duplications(steps):
 
 
 @every_case
-def test_duplicated_messages_are_those_that_the_faults_announce(case):
+def test_messages_are_duplicated_only_during_reported_duplication_faults(case):
     check_duplications(truth_of(case).run.steps)
 
 
-def test_duplication_is_announced_only_until_heavy_traffic_stops_it():
+def test_reported_duplication_fault_ends_when_heavy_traffic_disables_it():
     faults = tuple(LinkFault(time, 2.0, LinkEffect.DUPLICATE, None, None, 0.5) for time in (1.0, 4.0))
     judge = EXERCISES["lamport"].judge(Schedule(0, 3, faults))
     steps = simulate(Solution(Path("solution.py"), BUSY_WHILE_DUPLICATING), judge).steps
@@ -443,7 +443,7 @@ def test_duplication_is_announced_only_until_heavy_traffic_stops_it():
     check_duplications(steps)
 
 
-def test_duplicate_and_stored_values_are_shown():
+def test_counterexample_labels_duplicate_messages_and_shows_stored_values():
     assert any("(a duplicate: " in step.sentence for step in truth_of("duplicated correction").told)
     told = truth_of("forgotten vote").told
     assert any("stores epoch = 1" in step.actions for step in told)
@@ -451,7 +451,7 @@ def test_duplicate_and_stored_values_are_shown():
 
 
 @pytest.mark.nightly("a further flood; CI has floods in test_adversary.py and test_bad_code.py")
-def test_flood_shows_both_looping_messages_without_blaming_either_line():
+def test_flood_counterexample_marks_both_looping_messages_and_blames_no_single_line():
     truth = truth_of("endless mismatch")
     assert (truth.run.failure.rule, truth.run.failure.line) == ("flood", None)
     marked = [step.sentence for step in truth.told if step.is_evidence]
@@ -459,7 +459,7 @@ def test_flood_shows_both_looping_messages_without_blaming_either_line():
     assert len(truth.told) <= 40
 
 
-def test_endless_election_is_shown_as_one_round_that_passes_the_faulty_line():
+def test_endless_election_is_shown_as_one_loop_iteration_that_includes_the_faulty_line():
     truth = truth_of("no votes")
     faulty_line = CASES["no votes"][0].partition("self.voters.add(")[0].count("\n") + 1
     assert any(faulty_line in step.lines for step in truth.told if step.repetitions)
@@ -467,7 +467,7 @@ def test_endless_election_is_shown_as_one_round_that_passes_the_faulty_line():
     assert sum("after the round: epoch = " in sentence for sentence in notes(truth.run)) == 3
 
 
-def test_long_diagram_marks_each_gap_and_says_where_all_steps_are():
+def test_abridged_diagram_marks_each_gap_and_explains_how_to_see_all_steps():
     told = truth_of("forgotten promise").told
     *rows, hint = draw(told, 0)
     numbers = [int(match[1]) for row in rows if (match := re.match(r"[! ] *(\d+) +\d+\.\d{3}  ", row))]
@@ -476,13 +476,13 @@ def test_long_diagram_marks_each_gap_and_says_where_all_steps_are():
     assert hint.endswith("use --page or --json to see them.")
 
 
-def test_timers_are_named_as_in_the_code():
+def test_counterexample_shows_timer_names_as_written_in_the_students_code():
     truth = truth_of("odd timers")
     assert set(re.findall(r"waits for its timer (.*?), which", " ".join(notes(truth.run)))) == {"2", '"2"', '(2, "x")'}
     assert any(step.sentence.startswith("timer 3 fires on node") for step in truth.told)
 
 
-def test_step_that_only_cancels_the_last_timer_is_shown_and_marked():
+def test_counterexample_highlights_the_step_that_cancels_a_nodes_last_timer():
     truth = truth_of("forgotten ping")
     pongs = [step for step in truth.told if 'receives {"type": "PING OK"}' in step.sentence]
     assert {(step.is_evidence, *step.actions) for step in pongs} == {(True, 'cancels timer "no pong"')}
@@ -490,11 +490,11 @@ def test_step_that_only_cancels_the_last_timer_is_shown_and_marked():
     assert any(step.sentence.endswith("crashes (it stays down)") for step in truth.told)
 
 
-def test_unconfirmed_text_is_reported_as_retried():
+def test_counterexample_notes_that_the_client_kept_retrying_an_unconfirmed_message():
     assert any("kept retrying" in sentence for sentence in notes(truth_of("no confirmation").run))
 
 
-def test_clocks_that_have_diverged_are_shown_with_the_readings_that_agreed():
+def test_clock_divergence_evidence_includes_the_earlier_readings_that_still_agreed():
     readings = [step.actions[-1].result["time"] for step in truth_of("duplicated correction").run.failure.evidence]
     assert abs(readings[0] - readings[1]) <= 0.01 < abs(readings[2] - readings[3])
 
@@ -540,7 +540,7 @@ def check_arrows(diagram, steps):
         ),
     ],
 )
-def test_each_step_on_the_page_agrees_with_the_run(browser, tmp_path, cases):
+def test_each_step_of_the_html_counterexample_matches_the_simulated_step(browser, tmp_path, cases):
     file = tmp_path / "failure.html"
     with tab(browser, "about:blank") as page:
         for case in cases:

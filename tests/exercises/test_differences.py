@@ -25,7 +25,7 @@ LOG = list(range(100))
         (SimpleNamespace(log=LOG, term=1), SimpleNamespace(log=LOG, term=2), "x.term = 2"),
     ],
 )
-def test_small_change_is_one_short_statement(old, new, statement):
+def test_small_state_change_is_shown_as_one_short_python_statement(old, new, statement):
     assert edits("x", describe(old), describe(new)) == [statement]
 
 
@@ -48,7 +48,7 @@ def mutated(random, value):
     return value ^ {random_value(random, 0)} if isinstance(value, set) else value
 
 
-def test_running_the_statements_produces_the_new_value():
+def test_executing_a_state_diff_on_the_old_value_produces_the_new_value():
     for random in map(Random, range(repetitions(300))):
         old = random_value(random, 2)
         new, names = mutated(random, old), {"x": deepcopy(old)}
@@ -56,5 +56,5 @@ def test_running_the_statements_produces_the_new_value():
         assert names["x"] == new
 
 
-def test_long_message_keeps_the_fields_after_its_list():
+def test_abbreviating_a_long_message_shortens_its_list_and_keeps_the_later_fields():
     assert outline(describe({"log": LOG[:40], "commit": 3}), 60) == '{"log": [… 39 +, 39], "commit": 3}'

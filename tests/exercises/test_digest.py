@@ -68,7 +68,7 @@ def simulate(monkeypatch, tmp_path):
 
 
 @pytest.mark.processes
-def test_last_screen_has_the_verdict_the_rare_line_and_the_replay_command(simulate):
+def test_failure_output_ends_with_the_verdict_the_suspect_line_and_the_replay_command(simulate):
     output = simulate()
     rows = output.splitlines()
     assert len(rows) <= 4 * 24
@@ -80,7 +80,7 @@ def test_last_screen_has_the_verdict_the_rare_line_and_the_replay_command(simula
 
 
 @pytest.mark.processes
-def test_json_page_and_autograder_file_keep_every_step(simulate):
+def test_json_html_and_junit_reports_contain_every_step_of_a_failure(simulate):
     output = simulate("--json", "--page", "failure.html", "--junit", "result.xml")
     assert len(json.loads(output)["failure"]["steps"]) >= 60
     for name in ("failure.html", "result.xml"):
@@ -88,7 +88,7 @@ def test_json_page_and_autograder_file_keep_every_step(simulate):
 
 
 @pytest.mark.usefixtures("simulate")
-def test_assertion_failure_is_short_and_shows_the_helpers_line():
+def test_assert_passes_failure_is_short_and_points_to_the_line_in_the_helper_module():
     Path("counting.py").write_text(COUNTER, "utf-8")
     Path("mine.py").write_text("import counting\nclass Mine(counting.Counter): pass\n", "utf-8")
     with pytest.raises(AssertionError, match=r"counting\.py:7: self\.count -= 1") as caught:
@@ -97,7 +97,7 @@ def test_assertion_failure_is_short_and_shows_the_helpers_line():
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_pipe_and_narrow_terminal_show_the_same_steps_as_a_standard_terminal(language):
+def test_failure_summary_shows_the_same_steps_in_a_pipe_and_at_any_terminal_width(language):
     with speaking(language):
         piped, narrow, standard = map(Digest(explain(COUNTER)).text, (0, 50, 80))
     step = re.compile(r"^[! ] *\d+ +0\.000", re.MULTILINE)
@@ -105,25 +105,25 @@ def test_pipe_and_narrow_terminal_show_the_same_steps_as_a_standard_terminal(lan
     assert max(map(len, standard.splitlines())) <= 80
 
 
-def test_exception_keeps_its_step_and_ends_with_its_own_line():
+def test_failure_summary_for_an_exception_shows_the_step_and_line_that_raised_it():
     digest = Digest(explain(edited(COUNTER, {"-= 1": "/= 0"})))
     assert FAULTY_STEP in digest.text(80)
     assert digest.closing_lines(80)[0] == "mine.py:7: self.count /= 0"
 
 
-def test_line_is_shown_in_the_last_step_in_which_it_changed_something():
+def test_failure_summary_shows_the_last_step_in_which_a_suspect_line_changed_state():
     harmless_at_30 = '-= request["number"] == 25; self.report(count=0)'
     source = edited(COUNTER, {"== 25:": "in (25, 30):", "-= 1": harmless_at_30})
     assert FAULTY_STEP in Digest(explain(source)).text(80)
 
 
-def test_missed_goal_shows_the_final_state_of_uncited_nodes():
+def test_failure_summary_for_a_missed_goal_shows_the_final_state_of_the_nodes():
     text = Digest(explain(COUNTER)).text(80)
     assert re.findall(r"Node (\d) at the end", text)[:3] == ["1", "2", "3"]
 
 
 @pytest.mark.usefixtures("simulate")
-def test_rare_lines_exclude_the_teachers_library():
+def test_failure_summary_does_not_list_lines_from_the_teachers_library_as_suspects():
     Path("counting.py").write_text(COUNTER, "utf-8")
     Path("task.py").write_text(edited(TASK, {"NAME =": "import counting\nNAME ="}), "utf-8")
     Path("mine.py").write_text("import counting\nclass Mine(counting.Counter): pass\n", "utf-8")
@@ -132,11 +132,11 @@ def test_rare_lines_exclude_the_teachers_library():
     assert "Rare lines" not in str(caught.value)
 
 
-def test_short_failure_keeps_its_diagram():
+def test_short_failing_run_is_shown_as_a_full_diagram_instead_of_a_summary():
     assert not needs_digest(explain(COUNTER, edited(TASK, {"range(60)": "range(22, 28)"})), 80)
 
 
-def test_decisive_steps_come_before_guesses():
+def test_failure_summary_lists_all_decisive_steps_and_omits_guessed_source_lines():
     source = solution_text("replicated-chat", {"if is_up_to_date and ": "if "})
     _level, failed = first_failure(source, range(18, 19), [2])
     explanation = Explanation(Path("chat.py"), source, failed.failure, failed)
@@ -146,7 +146,7 @@ def test_decisive_steps_come_before_guesses():
     assert "chat.py:" not in text
 
 
-def test_huge_step_keeps_its_first_and_last_actions():
+def test_step_with_many_actions_is_abridged_to_its_first_and_last_ones():
     step = ToldStep(1, 0, "timer", 1, "fires", None, None, {}, [f"action {n}" for n in range(40)], [], True, [])
     rows = [row.strip() for row in draw_list([step], 80)]
     assert len(rows) == LISTED_ROWS_MAX

@@ -25,12 +25,12 @@ class Entry:
     "value",
     [None, {"a": 1}, {(1, 2): [Entry(b"x")]}, (Entry(1.5),), Pair(Entry(1), {2}), OrderedDict(a=Entry), HTTPStatus.OK],
 )
-def test_asdict_returns_the_standard_result(value, dict_factory):
+def test_fast_asdict_matches_the_standard_library_version(value, dict_factory):
     expected = dataclasses.asdict(Entry(value), dict_factory=dict_factory)
     assert repr(asdict(Entry(value), dict_factory=dict_factory)) == repr(expected)
 
 
-def test_changing_the_result_leaves_the_original_alone():
+def test_mutating_the_result_of_asdict_does_not_change_the_dataclass():
     entry = Entry({"dict": {"a": 1}, "list": [1], "set": {1}})
     for container in asdict(entry)["value"].values():
         container.clear()
@@ -38,12 +38,12 @@ def test_changing_the_result_leaves_the_original_alone():
 
 
 @pytest.mark.parametrize("value", [Entry, {"a": 1}])
-def test_anything_but_a_dataclass_instance_is_a_type_error(value):
+def test_asdict_raises_type_error_for_anything_but_a_dataclass_instance(value):
     with pytest.raises(TypeError, match="dataclass instances"):
         asdict(value)
 
 
-def test_postponed_init_var_in_a_solution_is_not_a_field():
+def test_asdict_omits_initvar_fields_with_postponed_annotations():
     source = """from __future__ import annotations
 import dataclasses
 from dataclasses import InitVar, asdict

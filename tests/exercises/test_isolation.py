@@ -51,21 +51,21 @@ def _clean_process():
 
 
 @pytest.mark.parametrize("place", PLACES)
-def test_clock_shared_through_memory_fails_the_first_level(place, tmp_path):
+def test_solution_that_shares_its_clock_between_nodes_in_memory_fails_the_first_level(place, tmp_path):
     (path := tmp_path / "cheat.py").write_text(cheat(place), "utf-8")
     with pytest.raises(AssertionError, match=r"cheat.py:1[45]: .*\n.*acts differently when it runs alone"):
         assert_passes(path, level=1, seeds=range(2))
 
 
 @pytest.mark.processes
-def test_worker_reports_memory_sharing_as_shared_state():
+def test_worker_pool_reports_a_solution_whose_nodes_share_memory():
     with WorkerPool(Path("cheat.py"), cheat("a standard module")) as pool, pytest.raises(FailureError) as raised:
         pool.test_level(1, range(2))
     assert raised.value.failure.rule == "shared-state"
 
 
 @pytest.mark.parametrize("check", ["pass", "assert LOADS == 1"])
-def test_solution_that_differs_only_between_loads_is_not_flagged(check):
+def test_state_that_differs_between_module_loads_is_not_flagged_as_shared_memory(check):
     outside = f"import sys; LOADS = sys.board = getattr(sys, 'board', 0) + 1; {check}\nclass LamportClock("
     edits = {"class LamportClock(": outside, "self.clock = clock": "self.clock = clock; self.store(loads=LOADS)"}
     assert first_failure(solution_text("lamport", edits), range(2)) is None
@@ -73,6 +73,6 @@ def test_solution_that_differs_only_between_loads_is_not_flagged(check):
 
 @pytest.mark.nightly("the other tests of correct programs replay only seeds 0 and 1")
 @pytest.mark.parametrize("name", correct_programs())
-def test_correct_program_behaves_the_same_in_isolation(name):
+def test_correct_solutions_pass_the_node_isolation_check(name):
     for first in range(2, 12, 2):
         assert first_failure(correct_programs()[name], range(first, first + 2)) is None

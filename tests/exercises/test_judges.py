@@ -31,7 +31,7 @@ def test_correct_program_passes_every_level(name, seeds):
 
 
 @pytest.mark.parametrize("mistake", marked(MISTAKES, LONG_SEARCH, only=FOUND_LATE, name=name_of), ids=name_of)
-def test_mistake_is_caught_by_the_judge_with_the_default_seeds(mistake):
+def test_each_known_student_mistake_is_caught_with_the_default_seeds(mistake):
     _level, failed_run = first_failure(solution_text(mistake.exercise, mistake.edits), levels=[mistake.level])
     assert failed_run.failure.line is None, "the edit must not merely raise an exception"
 
@@ -46,7 +46,7 @@ def test_mistake_is_caught_by_the_judge_with_the_default_seeds(mistake):
         ("replicated-chat", "chats-differ"),
     ],
 )
-def test_starter_fails_the_first_level_as_its_chapter_says(exercise, rule):
+def test_starter_code_fails_the_first_level_for_the_expected_reason(exercise, rule):
     level, failed_run = first_failure(starter_path(exercise).read_text("utf-8"))
     assert (level, failed_run.failure.rule) == (1, rule)
 
@@ -77,7 +77,7 @@ def test_failure_is_shrunk_to_the_faults_and_requests_that_it_needs():
     assert len(schedule.requests) == 2
 
 
-def test_crash_between_report_and_store_loses_the_value():
+def test_exercise_checker_catches_a_value_lost_in_a_crash_between_report_and_store():
     last_line = 'self.report(sent=request["text"], clock=self.clock)'
     edits = {
         "self.advance_to(self.clock + 1)": "self.clock += 1",
@@ -88,7 +88,7 @@ def test_crash_between_report_and_store_loses_the_value():
     assert any(step.kind.value == "crash" and step.subject is not None for step in failed_run.run.steps)
 
 
-def test_only_a_coordinator_that_re_elects_itself_gets_a_warning():
+def test_exercise_checker_warns_only_if_a_coordinator_keeps_re_electing_itself():
     programs = {name: source for name, source in correct_programs().items() if "election" in name}
     programs["restless"] = solution_text("majority-election", {' and self.role != "coordinator"': ""})
     warned = [name for name, source in programs.items() if Search(Solution(Path("mine.py"), source)).warnings()]

@@ -53,7 +53,7 @@ def runs_of(search, seeds):
 
 @pytest.mark.parametrize("language", LANGUAGES)
 @pytest.mark.parametrize("name", EXAMPLES)
-def test_example_is_in_the_manual_and_passes_a_correct_solution(name, language):
+def test_example_exercise_appears_in_the_manual_and_accepts_a_correct_solution(name, language):
     folder = ROOT / "docs" / language / "exercises"
     task = (folder / f"{name}.py").read_text("utf-8")
     assert task in (folder / "larger-exercises.md").read_text("utf-8")
@@ -93,13 +93,13 @@ def test_wrong_solution_fails_in_a_run_that_the_correct_one_passes(name, edits, 
     assert task_search(SOLUTIONS[name], TASKS[name]).inspect(failed.schedule) is None
 
 
-def test_final_read_that_misses_a_value_shows_where_it_was_lost():
+def test_failure_diagram_shows_the_lost_message_when_the_final_read_misses_a_value():
     source = edited(SOLUTIONS["gossip"], {"sorted(numbers)})": "sorted(numbers)}); numbers.clear()"})
     failed = task_search(source, TASKS["gossip"]).test_seed(4, 0)
     assert "(lost)" in "".join(diagram_of(failed, source))
 
 
-def test_failure_of_25_nodes_fits_80_columns_and_lists_few_nodes():
+def test_failure_report_for_25_nodes_fits_80_columns_and_has_few_notes():
     source = edited(SOLUTIONS["gossip"], {"self.report(": "self.id == 19 or self.report("})
     failed = task_search(source, TASKS["gossip"]).test_seed(3, 0)
     assert failed.schedule.node_count == 25
@@ -118,7 +118,7 @@ def test_failure_of_25_nodes_fits_80_columns_and_lists_few_nodes():
         (None, (Crash(0.0, 1, 3.0),), 2.25, None),
     ],
 )
-def test_client_resumes_at_the_answer_the_timeout_or_the_crash(timeout, faults, time, answer):
+def test_simulated_client_resumes_after_a_reply_a_timeout_or_a_node_crash(timeout, faults, time, answer):
     client = f"answer = yield 0.5, 1, {{'id': 7}}, {timeout}\nyield 0.5, 2, {{'got': answer and answer.data}}"
     search = task_search(ECHO, task_with(client=client))
     run = simulate(search.solution, search.exercise.judge(Schedule(0, 3, faults, clients=(ClientStart(1, 0),))))
@@ -127,12 +127,12 @@ def test_client_resumes_at_the_answer_the_timeout_or_the_crash(timeout, faults, 
 
 
 @pytest.mark.parametrize("timeout", [0.5, 1.5], ids=["late answer", "unused timeout"])
-def test_client_is_not_resumed_by_its_previous_request(timeout):
+def test_simulated_client_ignores_the_reply_or_timeout_of_its_previous_request(timeout):
     client = f"yield 0, 1, {{'id': 1}}, {timeout}\nanswer = yield 0, 1, {{'id': 2}}\nassert answer.data == {{'id': 2}}"
     assert task_search(ECHO, task_with(client=client)).test_seed(1, 0) is None
 
 
-def test_final_requests_reach_the_live_nodes_ten_seconds_after_everything_else():
+def test_final_requests_are_sent_to_live_nodes_ten_seconds_after_the_last_fault_or_event():
     requests = "yield 1, client(random)\nfor node in nodes: yield 'final', node, {'final': True}"
     check = """
 final = [event for event in run.events if "final" in event.data]
@@ -154,7 +154,7 @@ assert [event.node for event in final] == run.up and final[0].time >= max(times,
         ("(yield 0, 1, {'id': 1}).data['x']", "KeyError"),
     ],
 )
-def test_client_bug_is_reported_with_its_line_and_fails_no_student(client, words):
+def test_bug_in_the_simulated_client_is_reported_as_an_exercise_error_with_its_line(client, words):
     with pytest.raises(FailureError, match=r"^task.py:5: ") as raised:
         task_search(ECHO, task_with(client=client)).test_seed(1, 0)
     assert raised.value.failure.rule == EXERCISE_MISTAKE
@@ -169,7 +169,7 @@ def test_unseeded_randomness_in_a_client_is_an_exercise_error():
 
 
 @pytest.mark.parametrize(("count", "limit", "most_down"), [(2, 1, 1), (5, None, 1), (5, 3, 3), (9, None, 3)])
-def test_level_decides_how_many_nodes_run_and_which_can_crash(count, limit, most_down):
+def test_exercise_level_sets_the_node_count_and_which_nodes_can_crash(count, limit, most_down):
     level = {"faults": ALL_FAULTS, "nodes": count, "never_crash": [1], "max_permanent_crashes": limit}
     crashed, down_counts = set(), set()
     for schedule, run in runs_of(task_search(BROADCAST, task_with(level)), range(20)):
@@ -180,14 +180,14 @@ def test_level_decides_how_many_nodes_run_and_which_can_crash(count, limit, most
     assert (crashed, max(down_counts)) == (set(range(2, count + 1)), most_down)
 
 
-def test_setup_is_recreated_at_each_start():
+def test_node_gets_a_fresh_copy_of_its_setup_data_after_each_restart():
     source = f"{ECHO}    def on_start(self):\n        assert self.setup['ids'].pop() == self.id"
     task = task_with(["restarts"], "for node in nodes: yield 'setup', node, {'ids': [node]}")
     runs = list(runs_of(task_search(source, task), range(3)))
     assert any(step.kind is StepKind.RESTART for _schedule, run in runs for step in run.steps)
 
 
-def test_checks_see_the_direction_of_a_loss_and_no_messages_to_self():
+def test_custom_checks_see_the_lossy_links_but_not_a_nodes_messages_to_itself():
     source = edited(BROADCAST, {"in self.peers": "in [1, 2]"})
     check = "run.fail(f'{sorted(run.faults[0].links)} {[m.receiver for m in run.messages]}')"
     schedule = Schedule(0, 3, (LinkFault(0.5, 2.0, LinkEffect.LOSE, 1, None),), clients=(ClientStart(1.0, 0),))
@@ -195,7 +195,7 @@ def test_checks_see_the_direction_of_a_loss_and_no_messages_to_self():
     assert failed.failure.sentence.endswith("[(1, 2), (1, 3)] [2].")
 
 
-def test_checks_see_lost_messages_and_the_partition():
+def test_custom_checks_see_partitions_and_the_messages_lost_to_them():
     check = """
 (fault,) = run.faults
 assert (fault.kind, fault.time, fault.end, fault.links) == ("partition", 0.5, 2.5, {(1, 2), (2, 1)})
@@ -215,7 +215,7 @@ run.fail(str([(m.sender, m.receiver, m.time, m.size) for m in run.messages]), fa
         (["losses", "long-partitions"], {(3, 3), (1, 2), (2, 1), (1, 1), (2, 2)}),
     ],
 )
-def test_long_cuts_are_one_way_or_single_link_only_in_a_level_with_losses(faults, shapes):
+def test_long_partitions_can_be_one_way_or_single_link_only_in_levels_with_message_loss(faults, shapes):
     """A shape counts the senders and the receivers of the messages that are lost 29 s after the client starts."""
     client = "for pause, node in (29, 1), (0, 2), (0, 3): yield pause, node, {'id': node}"
     search = task_search(BROADCAST, task_with({"nodes": 3, "faults": faults}, client=client))
@@ -228,7 +228,7 @@ def test_long_cuts_are_one_way_or_single_link_only_in_a_level_with_losses(faults
     assert seen == shapes
 
 
-def test_broadcast_without_relays_fails_only_with_lossy_crashes():
+def test_broadcast_without_relaying_fails_only_if_crashes_lose_in_flight_messages():
     one_loop = edited(BROADCAST, {"in self.peers": "in [] if sender else self.peers"})
     clean, lossy = (task_with(["permanent-crashes", *more], check_end=ALL_OR_NONE) for more in ([], ["lossy-crashes"]))
     assert task_search(one_loop, clean).test_level(1, range(30)) is None
@@ -238,7 +238,7 @@ def test_broadcast_without_relays_fails_only_with_lossy_crashes():
 
 
 @pytest.mark.parametrize(("time", "faults", "peers"), [(0.1, ["losses"], "self.peers"), (0, [], "[]")])
-def test_shrinking_keeps_a_request_that_any_solution_needs(time, faults, peers):
+def test_shrinking_a_failing_run_keeps_requests_that_any_solution_would_need(time, faults, peers):
     edits = {
         "self.seen = []": "self.seen, self.links = [], []",
         "in self.peers": "in self.links",
@@ -249,7 +249,7 @@ def test_shrinking_keeps_a_request_that_any_solution_needs(time, faults, peers):
     assert (len(failed.schedule.requests), failed.schedule.has_faults) == (2, bool(faults))
 
 
-def test_older_files_may_use_the_new_names_for_something_else():
+def test_older_exercise_files_still_work_if_their_variables_clash_with_newer_api_names():
     task = task_with(requests="yield 1, 1, {'id': 1}") + "NODES = nodes = setup = faults = clients = never_crash = 'x'"
     source = f"{ECHO}    def setup(self): pass\n    def on_start(self): self.setup()"
     assert task_search(source, task).test_seed(1, 0) is None
@@ -259,7 +259,7 @@ def test_older_files_may_use_the_new_names_for_something_else():
     ("kind", "right", "wrong"),
     [(list[int], [1], [True]), (dict[str, list[float]], {"a": [1]}, {1: []}), (int | None, None, "1")],
 )
-def test_report_type_checks_nested_values(kind, right, wrong):
+def test_type_check_of_reported_values_includes_nested_values(kind, right, wrong):
     assert has_type(right, kind)
     assert not has_type(wrong, kind)
 
@@ -274,14 +274,14 @@ def test_report_type_checks_nested_values(kind, right, wrong):
         ("tuple[int, ...]", (1, "a"), False),
     ],
 )
-def test_malformed_tuple_fails_the_solution_at_its_report(kind, value, passes):
+def test_reporting_a_tuple_of_the_wrong_type_fails_at_the_line_of_the_report_call(kind, value, passes):
     task = edited(task_with(requests="yield 1, 1, {'id': 1}"), {'"id": int': f'"id": {kind}'})
     failed = task_search(edited(ECHO, {"id=name": f"id={value}"}), task).test_level(1, range(1))
     assert (failed and failed.run.failure.line) == (None if passes else 7)
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_deadline_in_the_manual_fails_at_the_late_report(language):
+def test_deadline_check_from_the_manual_fails_a_solution_that_reports_too_late(language):
     page = (ROOT / f"docs/{language}/exercises/larger-exercises.md").read_text("utf-8")
     check = next(block for block in page.split("```") if block.startswith("python\ndef check_report"))
     task = task_with() + check.removeprefix("python")

@@ -101,17 +101,17 @@ def check_seeds(seeds, grader, tmp_path, monkeypatch):
     return {check_seed(seed, grader, tmp_path / str(seed), monkeypatch) for seed in seeds}
 
 
-def test_random_layout_gets_pythons_verdict_in_every_delivery(tmp_path, monkeypatch):
+def test_grader_agrees_with_plain_python_on_random_project_layouts_in_any_submission_format(tmp_path, monkeypatch):
     verdicts = check_seeds(range(repetitions(10)), InProcess(), tmp_path, monkeypatch)
     assert verdicts == {(True, False), (False, False)}
 
 
 @pytest.mark.nightly("more seeds")
-def test_many_random_layouts_get_pythons_verdict(tmp_path, monkeypatch):
+def test_grader_agrees_with_plain_python_on_many_random_project_layouts(tmp_path, monkeypatch):
     assert (True, False) in check_seeds(range(100, 250), InProcess(), tmp_path, monkeypatch)
 
 
 @pytest.mark.processes
 @pytest.mark.nightly("starts about twenty processes per seed")
-def test_random_layout_gets_pythons_verdict_from_the_command(tmp_path, monkeypatch, capsys):
+def test_grading_command_agrees_with_plain_python_on_random_project_layouts(tmp_path, monkeypatch, capsys):
     assert (True, False) in check_seeds(range(2000, 2008), Command(capsys), tmp_path, monkeypatch)

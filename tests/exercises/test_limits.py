@@ -44,7 +44,7 @@ def blamed_line(source):
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_limit_error_shows_the_students_line(case):
+def test_time_or_memory_limit_error_points_to_the_students_line(case):
     if case == "list inside a builtin" and sys.platform == "darwin":
         pytest.skip("macOS cannot limit memory")
     source = source_with({"outside": "import itertools", "on_start": CASES[case]})
@@ -53,20 +53,20 @@ def test_limit_error_shows_the_students_line(case):
     assert (failure.rule, failure.line) == (rule, blamed_line(source)), failure.sentence
 
 
-def test_memory_of_the_parent_does_not_count():
+def test_parent_process_memory_does_not_count_towards_the_solutions_limit():
     ballast = bytearray(2 * SMALL.memory_mib << 20)
     source = source_with({"on_start": f"for n in range(3 * 10**6): pass{NEXT}1 / 0"})
     assert failed_run_of(source, SMALL).failure.rule == "exception"
     del ballast
 
 
-def test_run_that_hits_a_limit_keeps_its_steps_up_to_that_handler():
+def test_run_stopped_by_a_resource_limit_keeps_its_steps_up_to_the_offending_handler():
     source = source_with({"on_start": "self.send(1, {})", "on_message": "while sender == 2: pass"})
     steps = failed_run_of(source, SHORT).run.steps
     assert (steps[-1].node, steps[-1].cause.node) == (1, 2)
 
 
-def test_loop_that_swallows_a_refusal_reports_the_refusal():
+def test_endless_loop_that_swallows_an_api_error_is_reported_as_that_error():
     source = source_with({"on_start": f"while True:{NEXT}    try: self.send(0, {{}}) # blamed{NEXT}    except: pass"})
     failure = failed_run_of(source, SHORT).failure
     assert (failure.rule, failure.line) == ("receiver", blamed_line(source))
@@ -79,7 +79,7 @@ def test_loop_that_swallows_a_refusal_reports_the_refusal():
         ({"on_start": "while True: pass"}, Limits(total_seconds=1), ("too-slow", None)),
     ],
 )
-def test_limit_outside_a_run_ends_the_search(parts, limits, expected):
+def test_resource_limit_hit_outside_a_simulated_run_aborts_the_check(parts, limits, expected):
     with pytest.raises(FailureError) as raised:
         failed_run_of(source_with(parts), limits)
     assert (raised.value.failure.rule, raised.value.failure.line) == expected
@@ -112,7 +112,7 @@ def test_failure_is_the_same_in_this_process_and_with_any_number_of_workers():
         assert failed_run.failure.sentence == expected.failure.sentence
 
 
-def test_time_in_the_debugger_does_not_count(tmp_path):
+def test_time_in_the_debugger_does_not_count_towards_the_handler_time_limit(tmp_path):
     program = """
 import sys
 from pathlib import Path

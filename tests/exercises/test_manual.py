@@ -44,7 +44,7 @@ def test_real_socket_driver_has_the_same_methods_as_node():
 
 
 @pytest.mark.parametrize("exercise", EXERCISES)
-def test_starters_differ_only_in_the_language_of_the_task(exercise):
+def test_english_and_portuguese_starter_files_differ_only_in_their_docstring(exercise):
     english, portuguese = (starter_path(exercise, language).read_text("utf-8") for language in ("en", "pt"))
     assert english != portuguese
     assert english.partition('\n"""\n')[2] == portuguese.partition('\n"""\n')[2] != ""
@@ -52,7 +52,7 @@ def test_starters_differ_only_in_the_language_of_the_task(exercise):
 
 @pytest.mark.parametrize("language", LANGUAGES)
 @pytest.mark.parametrize("exercise", EXERCISES)
-def test_chapter_quotes_its_solution_and_mentions_only_existing_core_functions(exercise, language):
+def test_exercise_chapter_quotes_the_real_solution_and_links_to_existing_functions(exercise, language):
     text = page(exercise, language)
     (quotation,) = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
     assert any(textwrap.indent(quotation, " " * width) in solution_text(exercise) for width in (8, 12))
@@ -64,7 +64,7 @@ def test_chapter_quotes_its_solution_and_mentions_only_existing_core_functions(e
 
 @pytest.mark.parametrize("language", LANGUAGES)
 @pytest.mark.parametrize("exercise", EXERCISES)
-def test_chapter_links_to_its_lesson_by_the_title(exercise, language):
+def test_exercise_chapter_uses_the_lesson_title_as_its_link_text(exercise, language):
     lesson_file = f"lessons/{EXERCISES[exercise].lesson}.md"
     title = re.search(r"^# (.*)", (ROOT / "docs" / language / lesson_file).read_text("utf-8"), re.MULTILINE)[1]
     assert f"[{title}](../{lesson_file})" in page(exercise, language)

@@ -76,7 +76,9 @@ def test_manual_documents_every_public_name_and_has_a_working_example(language):
         ({"self.store(votes=self.votes)": "pass"}, 3, "has not decided", 1),
     ],
 )
-def test_wrong_solution_is_shrunk_and_shows_the_cited_steps_and_lines(edits, level, sentence, named_count):
+def test_failing_run_of_a_custom_exercise_is_minimized_and_explained_with_steps_and_lines(
+    edits, level, sentence, named_count
+):
     source = edited(RIGHT, edits)
     failed = search(source).test_level(level, range(30))
     story = tell_story(failed.run, story_of(failed.run, source))
@@ -98,7 +100,7 @@ def test_wrong_solution_is_shrunk_and_shows_the_cited_steps_and_lines(edits, lev
         ("permanent-crashes", {"CRASH"}),
     ],
 )
-def test_fifth_level_has_only_the_fault_that_it_names(fault, expected):
+def test_custom_exercise_level_injects_only_the_fault_it_declares(fault, expected):
     tested = search(task=f"{LENIENT_TASK}LEVELS |= {{'fourth': [], 'fifth': ['{fault}']}}")
     schedules = [schedule for seed in range(5, 10) for schedule in tested.exercise.draw_schedules(5, seed)]
     schedules += [tested.exercise.short_schedule(5, seed, 1) for seed in range(20)]
@@ -107,7 +109,7 @@ def test_fifth_level_has_only_the_fault_that_it_names(fault, expected):
     assert {(step.subject.effect if type(step.subject) is LinkFault else step.kind).name for step in faults} == expected
 
 
-def test_checks_see_each_request_once_and_each_restart():
+def test_custom_checks_see_each_request_once_and_a_restart_for_each_crash():
     task = f"""{TASK}
 {CHECK_END}
     kinds = [event.kind for event in run.events]
@@ -117,7 +119,7 @@ def test_checks_see_each_request_once_and_each_restart():
     assert search(task=task).test_level(3, range(10)) is None
 
 
-def test_requests_that_a_goal_depends_on_are_kept_and_read_only():
+def test_requests_cited_by_a_failed_check_survive_shrinking_and_mutation_by_the_solution():
     task = f"""{TASK}
 def requests(nodes, random):
     return [(time, 1, {{"text": [nodes[-1]]}}) for time in (1, 2)]
@@ -164,7 +166,7 @@ def requests(nodes, random):
         (in_check_report("SEEN.append(1); run.fail('x')") | {"NAME": "SEEN = []\nNAME"}, "SEEN", "variable SEEN"),
     ],
 )
-def test_mistake_in_the_exercise_names_its_line(edits, place, words):
+def test_error_in_a_custom_exercise_file_is_reported_with_its_line_number(edits, place, words):
     task = edited(TASK, edits)
     with pytest.raises(FailureError) as raised:
         search(task=task).test_seed(1, 0)
@@ -175,14 +177,14 @@ def test_mistake_in_the_exercise_names_its_line(edits, place, words):
 
 @pytest.mark.processes
 @pytest.mark.parametrize("loop", ["while True: pass", "sum(iter(int, 1))"])
-def test_hanging_check_is_an_exercise_error(loop):
+def test_infinite_loop_in_a_custom_check_is_reported_as_an_exercise_error(loop):
     file = ExerciseFile(Path("task.py"), edited(TASK, in_check_report(loop)))
     pool = WorkerPool(Path("mine.py"), RIGHT, limits=Limits(handler_seconds=0.3), exercise_file=file)
     with pool, pytest.raises(FailureError, match=rf"task.py:{line_with(loop, file.source)}: .* infinite loop"):
         pool.test_level(1, range(1))
 
 
-def test_message_dropped_by_a_later_partition_is_marked():
+def test_message_in_flight_when_a_partition_starts_is_shown_as_dropped():
     vote = Request(time=1.0, node=2, content={"transaction": "t1", "vote": True})
     partition = Partition(time=1.001, duration=1.0, side=frozenset({1}))
     tested = search(edited(RIGHT, {'self.set_timer("retry", 0.4)': "pass"}))
@@ -192,27 +194,27 @@ def test_message_dropped_by_a_later_partition_is_marked():
     assert "dropped in transit" in step.actions[-1]
 
 
-def test_node_that_keeps_reporting_fails_at_its_line():
+def test_node_that_floods_reports_fails_at_the_line_of_the_report_call():
     source = edited(RIGHT, {"self.report(": "for _ in range(1000): self.report("})
     assert search(source, LENIENT_TASK).test_seed(1, 0).failure.line == line_with("self.report", source)
 
 
 @pytest.mark.processes
-def test_identical_failures_across_a_class_flag_the_exercise(coreto):
+def test_grader_suggests_testing_the_exercise_if_all_submissions_fail_the_same_way(coreto):
     Path("typo.py").write_text(edited(TASK, {'"commit": bool': '"comit": bool'}))
     for name in ("ana.py", "bia.py"):
         Path(name).write_text(RIGHT)
     assert "Test the exercise typo.py" in coreto("simulate", "ana.py", "bia.py", "--exercise", "typo.py").stdout
 
 
-def test_quotes_in_the_task_stay_text_in_the_starter():
+def test_quotes_in_an_exercise_description_are_escaped_in_the_starter_file():
     text = 'C:\\new """" {x}'
     file = ExerciseFile(Path("task.py"), f"{text!r}\n{TASK}")
     assert ast.get_docstring(ast.parse(OwnExercise(file, load_exercise(file)).starter())).startswith(text)
 
 
 @pytest.mark.processes
-def test_printed_commands_lead_from_the_task_to_a_drawn_failure(coreto):
+def test_commands_suggested_for_a_custom_exercise_test_it_and_reproduce_the_failure(coreto):
     shown = coreto("learn", "my task.py")
     assert "Node 1 coordinates." in shown.stdout
     assert "a bad network (lost messages, late messages, duplicated messages)" in shown.stdout
@@ -225,7 +227,7 @@ def test_printed_commands_lead_from_the_task_to_a_drawn_failure(coreto):
 
 
 @pytest.mark.processes
-def test_exercise_that_an_idle_node_passes_gets_a_warning(coreto):
+def test_custom_exercise_gets_a_warning_if_a_node_that_does_nothing_passes_it(coreto):
     Path("easy.py").write_text(LENIENT_TASK)
     assert "a node that does nothing passes easy.py" in coreto("learn", "easy.py").stderr
 

@@ -131,7 +131,7 @@ def draw_program(seed):
     return HEAD + indented("\n".join([*blocks, "raise LookupError('end')"]), 8)
 
 
-def test_reseeded_generator_matches_standard_python():
+def test_lazily_seeded_random_generator_matches_the_standard_one():
     generator = LazyRandom()
     module = private_random(generator)
     calls = [("gauss",), ("random",), ("uniform", 1, 2), ("randint", 1, 99), ("sample", "abcdef", 3), ("getstate",)]

@@ -46,7 +46,7 @@ def helper(body, top=""):
     return {"util/ids.py": f"{top}\ndef new_id():\n    {body}\n"}
 
 
-def test_second_part_imports_the_first_a_package_and_the_library(capsys):
+def test_solution_can_import_an_earlier_part_a_helper_package_and_the_teachers_library(capsys):
     with pytest.warns(UserWarning, match="changes in links.py are ignored"):
         judge({"links.py": "1 / 0", **helper("print('started')")}, seeds=0, level=1)
     assert "[0.000 s, node 2] started" in capsys.readouterr().out
@@ -69,20 +69,20 @@ def test_second_part_imports_the_first_a_package_and_the_library(capsys):
         ("import queue", "queue.PriorityQueue().get()", 3, "wait forever"),
     ],
 )
-def test_failure_in_a_helper_names_its_file_and_line(top, body, line, words):
+def test_failure_in_a_helper_module_is_reported_with_its_file_and_line(top, body, line, words):
     text = explanation_of(helper(body, top))
     assert f"util/ids.py:{line}: " in text
     assert words in text
 
 
-def test_library_replaces_its_copy_inside_a_package():
+def test_teachers_library_overrides_the_students_copy_inside_a_package():
     package = {f"lab/{name}": source for name, source in STUDENT.items()} | {"lab/links.py": "1 / 0"}
     write_files({name: re.sub(r"from (links|first|util)", r"from lab.\1", text) for name, text in package.items()})
     with pytest.warns(UserWarning, match="links.py are ignored"):
         assert_passes("lab/second.py", "teacher/task.py", seeds=0)
 
 
-def test_log_file_is_written_to_a_scratch_folder_and_the_task_still_reads_its_data():
+def test_students_log_file_goes_to_a_scratch_folder_and_does_not_overwrite_exercise_data():
     write_files(
         {"grades.txt": "oi", "teacher/task.py": TEACHER["task.py"] + "assert open('grades.txt').close() is None"}
     )
@@ -90,19 +90,19 @@ def test_log_file_is_written_to_a_scratch_folder_and_the_task_still_reads_its_da
     assert Path("grades.txt").read_text("utf-8") == "oi"
 
 
-def test_library_copy_with_other_comments_gets_no_warning(recwarn):
+def test_copy_of_the_teachers_library_that_differs_only_in_comments_gets_no_warning(recwarn):
     judge({"links.py": "# mine\n" + TEACHER["links.py"]}, seeds=0)
     assert not recwarn
 
 
-def test_exercise_name_inherited_from_the_first_part_is_not_blamed():
+def test_solution_may_inherit_the_exercise_name_of_an_earlier_part():
     judge({"second.py": STUDENT["second.py"].replace('exercise = "second"', "")}, seeds=0)
     write_files({"links.py": "from coreto import Node as Stubborn"})
     with pytest.raises(AssertionError, match=r"^second.py:3: class Second"):
         assert_passes("second.py")
 
 
-def test_lines_from_several_files_include_their_file_names():
+def test_failure_report_names_the_file_of_each_executed_line_in_a_multi_file_solution():
     override = "    def on_timer(self, text):\n        super().on_timer(text)\n"
     text = explanation_of({"second.py": SLOW_RETRY["second.py"] + override})
     assert "lines run: first.py:5; second.py:9; links.py:6-7" in text
@@ -114,14 +114,14 @@ def test_unseeded_randomness_in_a_helper_names_its_line():
     assert re.match(r"util/ids.py:3: .*\nTwo runs", explanation_of(files))
 
 
-def test_helper_imported_inside_a_handler_is_repeatable_and_shares_nothing():
+def test_module_imported_inside_a_handler_is_deterministic_and_checked_for_shared_state():
     late = {"util/late.py": "import random, second\nseen = [random.random()]"}
     late["second.py"] = STUDENT["second.py"] + "        self.set_timer('oi', new_id())"
     judge(late | helper("from . import late; return random.random()", "import random"))
     assert "util/late.py:2: " in explanation_of(helper("import util.late as late; late.seen.append(1); return 1"))
 
 
-def test_uuids_are_distinct_and_follow_the_seed(capsys):
+def test_uuids_in_a_simulation_are_unique_and_determined_by_the_seed(capsys):
     outputs = []
     for seed in (0, 0, 1):
         judge(helper("random.seed(1); print(uuid.uuid4(), uuid.uuid1())", "import random, uuid"), seed, level=1)
@@ -131,12 +131,12 @@ def test_uuids_are_distinct_and_follow_the_seed(capsys):
 
 
 @pytest.mark.parametrize("line", ["1 / 0", "if:", "import numpy"])
-def test_broken_library_is_an_exercise_error(line):
+def test_bug_in_the_teachers_library_is_reported_as_an_exercise_error(line):
     with pytest.raises(ValueError, match=r"links.py:1: the exercise has a mistake"):
         judge({"teacher/links.py": f"{line}\n{TEACHER['links.py']}"})
 
 
-def test_explanation_names_the_long_timer_and_the_lines_of_each_file():
+def test_failure_report_points_to_an_overlong_timer_and_lists_executed_lines_per_file():
     text = explanation_of(SLOW_RETRY)
     assert 'timer "oi", which was set to 150 s. Is the delay on line links.py:7' in text
     assert "lines run: first.py:5; links.py:6-7" in text
@@ -144,7 +144,7 @@ def test_explanation_names_the_long_timer_and_the_lines_of_each_file():
     assert explanation_of({}, level=level, seeds=seed) == text
 
 
-def test_breakpoint_stops_only_in_the_run_of_the_diagram():
+def test_breakpoint_triggers_only_in_the_replay_of_the_failing_run():
     times, skipped_code = [], set()
 
     class Debugger(bdb.Bdb):
@@ -168,7 +168,7 @@ def test_breakpoint_stops_only_in_the_run_of_the_diagram():
     assert [f"{time:.3f}" for time in times] == re.findall(r"(\d\.\d{3}) .* gets the request", text) != []
 
 
-def test_process_state_is_restored_afterwards():
+def test_interpreter_state_is_restored_after_testing_a_solution_in_process():
     def state():
         modules = {name: module for name, module in sys.modules.items() if name.startswith(("__", "util", "links"))}
         logs = list(logging.root.handlers), logging.root.level
@@ -181,13 +181,13 @@ def test_process_state_is_restored_afterwards():
     assert state() == before
 
 
-def test_interruption_reaches_the_caller():
+def test_keyboard_interrupt_in_a_solution_propagates_to_the_caller():
     with pytest.raises(KeyboardInterrupt):
         judge(helper("raise KeyboardInterrupt"))
 
 
 @pytest.mark.parametrize("options", [{"seeds": []}, {"seeds": "0-9"}, {"seeds": -1}, {"level": 3}, {"level": 0}])
-def test_bad_argument_is_an_error_and_not_a_pass(options):
+def test_assert_passes_raises_value_error_for_invalid_seeds_or_level(options):
     with pytest.raises(ValueError, match=r"seeds must|levels 1 to 2"):
         judge({}, **options)
 
@@ -205,18 +205,18 @@ def test_bad_argument_is_an_error_and_not_a_pass(options):
         ("(loop := []).append(loop) or loop", "contains itself"),
     ],
 )
-def test_unsendable_value_gets_relevant_advice(value, advice):
+def test_sending_an_unserializable_value_gives_advice_specific_to_its_type(value, advice):
     assert advice in explanation_of(helper(f"return {value}", "import dataclasses, enum, uuid"), seeds=0)
 
 
-def test_non_breaking_spaces_are_replaced_unless_the_file_parses():
+def test_non_breaking_spaces_in_source_are_replaced_only_if_it_does_not_parse():
     intended = "SPACE = '\u00a0'"
     write_files({"pasted.py": STUDENT["first.py"].replace(" ", "\u00a0"), "intended.py": intended})
     assert (read_source(Path("pasted.py")), read_source(Path("intended.py"))) == (STUDENT["first.py"], intended)
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_tests_in_the_manual_pass_the_solution_and_fail_a_bug(language, monkeypatch):
+def test_example_tests_in_the_manual_pass_for_a_correct_solution_and_fail_for_a_buggy_one(language, monkeypatch):
     page = (ROOT / f"docs/{language}/exercises/projects.md").read_text("utf-8")
 
     def load_tests(source):

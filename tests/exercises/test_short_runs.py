@@ -45,7 +45,7 @@ class Waiting(Node):
 
 
 @pytest.mark.parametrize("line", ["self.store(promised=ballot)", "self.promised = max(self.promised, ballot)"])
-def test_paxos_that_breaks_its_promise_fails_a_short_run_that_is_shrunk_and_replayed(line):
+def test_paxos_that_ignores_its_promise_is_caught_with_a_minimal_reproducible_run(line):
     source = edited(PAXOS, {line: "pass"})
     search = task_search(source, TASK)
     results = (search.test_seed(1, seed) for seed in DEFAULT_SEEDS)
@@ -61,7 +61,7 @@ def test_correct_paxos_passes(level):
     assert task_search(PAXOS, TASK).test_level(level, range(repetitions(40))) is None
 
 
-def test_short_run_keeps_all_requests_and_the_documented_limits():
+def test_short_fault_schedule_keeps_all_requests_and_stays_within_the_documented_limits():
     search = task_search(PAXOS, TASK)
     kinds = set()
     for seed in range(repetitions(100)):
@@ -78,7 +78,7 @@ def test_short_run_keeps_all_requests_and_the_documented_limits():
     assert kinds == {Crash, LinkFault, Partition}
 
 
-def test_waiting_fails_only_because_of_a_long_partition():
+def test_consensus_that_relies_on_waiting_fails_only_under_a_long_partition():
     search = task_search(WAITING, TASK)
     schedules = (search.exercise.draw_schedules(2, seed)[-1] for seed in range(0, 80, 4))
     failed = next(result for schedule in schedules if (result := search.inspect(schedule)))
@@ -87,7 +87,7 @@ def test_waiting_fails_only_because_of_a_long_partition():
     assert search.inspect(replace(failed.schedule, faults=(replace(partition, duration=4),))) is None
 
 
-def test_diagram_shows_a_faulty_round_that_runs_the_same_lines_as_the_first():
+def test_failure_diagram_does_not_abridge_a_faulty_paxos_round_as_a_repeat_of_the_first():
     source = edited(PAXOS, {"newest[1] if newest else ": ""})
     for seed in range(10):
         failed = task_search(source, TASK).test_seed(3, seed)

@@ -211,7 +211,7 @@ def test_servers_keep_working_if_every_confirmation_is_lost(servers, tmp_path):
 
 
 @pytest.mark.nightly("starts the servers with two designs; CI restarts those of one")
-def test_restarted_servers_skip_old_confirmations_and_report_an_incompatible_disk(servers):
+def test_restarted_example_servers_do_not_reconfirm_old_messages_and_flag_incompatible_data(servers):
     servers.start_all(WORKED_SOLUTION)
     servers.publish("old")
     for number in NUMBERS:
@@ -228,7 +228,7 @@ def test_restarted_servers_skip_old_confirmations_and_report_an_incompatible_dis
     assert "Traceback" not in servers.output(1)
 
 
-def test_server_names_each_role_that_does_not_answer(tmp_path):
+def test_example_server_reports_an_unreachable_broker_proxy_and_reference(tmp_path):
     flags = [f"--{role}=tcp://127.0.0.1:{free_port()}" for role in ("broker", "proxy", "reference")]
     command = [PYTHON, "-B", SOLUTIONS / "small_server.py", WORKED_SOLUTION, "1", "3", *flags]
     with closing(Role(tmp_path, "alone", "--port", free_port(), command=command, cwd=tmp_path)) as role:
@@ -237,7 +237,7 @@ def test_server_names_each_role_that_does_not_answer(tmp_path):
 
 
 @pytest.mark.nightly("a second cluster of small servers")
-def test_script_starts_everything_restarts_a_server_and_ends_everything(tmp_path):
+def test_example_cluster_script_starts_restarts_and_stops_its_processes(tmp_path):
     base_port = free_base_port()
     command = [PYTHON, "-B", SOLUTIONS / "small_cluster.py", "--base-port", str(base_port)]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "encoding": "utf-8"}
@@ -298,7 +298,7 @@ def test_prompt_creates_a_channel_writes_and_reads_the_history(servers, layout):
 @pytest.mark.nightly("a whole check of three servers; CI chats with them and kills each")
 @pytest.mark.namespaces
 @pytest.mark.timeout(600)
-def test_worked_solution_meets_every_rule_for_a_server(tmp_path):
+def test_example_server_passes_every_server_check(tmp_path):
     shutil.copytree(SOLUTIONS, tmp_path / "manual/exercises")
     chapter = (SOLUTIONS.parent / "en/exercises/small-server.md").read_text("utf-8")
     words = chapter.partition("coreto check server --copies 3 -- python ")[2].partition("\n")[0].split()

@@ -47,7 +47,7 @@ def assert_in_order(events, *expected):
         assert any(code in line and re.search(pattern, sentence) for line, sentence in remaining), (pattern, events)
 
 
-def test_lost_text_story_shows_the_store_the_wrong_vote_and_the_overwrite():
+def test_explanation_of_a_lost_message_shows_the_write_the_wrong_vote_and_the_overwrite():
     events, diagram, _rows = explain("vote for an older log")
     assert_in_order(
         events,
@@ -59,18 +59,18 @@ def test_lost_text_story_shows_the_store_the_wrong_vote_and_the_overwrite():
     assert len(re.findall(r'role = "coordinator"', diagram)) == 1, "a harmless election is drawn"
 
 
-def test_long_diagram_keeps_the_refusal_and_the_message_that_corrupt_a_log():
+def test_abridged_diagram_keeps_the_rejection_and_the_append_that_corrupted_a_log():
     _events, diagram, _rows = explain("log check off by one")
     assert re.search(
         r'receives {"type": "mismatch", "epoch": 1, "start": 0}.*receives [^\n]*"start": -1', diagram, re.S
     )
 
 
-def test_story_shows_a_restart_that_leaves_a_text_only_on_disk():
+def test_failure_explanation_shows_a_restart_that_does_not_load_a_stored_message():
     assert_in_order(explain("log not loaded")[0], ("", 'restarts with "m1" on its disk, but not in memory.*20-'))
 
 
-def test_story_shows_the_store_that_duplicates_a_text():
+def test_failure_explanation_shows_the_write_that_duplicates_a_message():
     assert_in_order(
         explain("repeated request")[0],
         ("self.store(log=", '"m1"$'),
@@ -78,7 +78,7 @@ def test_story_shows_the_store_that_duplicates_a_text():
     )
 
 
-def test_double_vote_story_shows_the_store_missing_the_first_vote():
+def test_explanation_of_a_double_vote_shows_that_the_first_vote_was_not_persisted():
     assert_in_order(
         explain("vote not stored")[0],
         ("self.store(epoch=epoch)", "node 3 stores epoch = 1$"),
@@ -89,18 +89,18 @@ def test_double_vote_story_shows_the_store_missing_the_first_vote():
     )
 
 
-def test_wrong_winner_story_shows_the_higher_node_that_did_not_answer():
+def test_explanation_of_a_wrong_election_winner_shows_the_higher_node_that_did_not_answer():
     assert_in_order(explain("no OK")[0], ("", "node 3 does not reply to node 1"), ("self.report(", "node 1"))
 
 
 @pytest.mark.parametrize("bug", BUGS)
-def test_story_fits_a_small_terminal_with_the_verdict_and_the_commands(bug):
+def test_failure_explanation_fits_in_16_rows_of_80_columns(bug):
     rows = explain(bug)[2]
     assert 1 < len(rows) <= 16
     assert max(map(len, rows)) <= 80
 
 
-def test_identical_rounds_appear_once_until_the_next_fault():
+def test_abridged_diagram_shows_identical_rounds_only_once_between_faults():
     def step(number, kind, lines, cause=None):
         return ToldStep(number, 0, kind, 1, "", None, cause, {}, [], [], number == 16, [], lines=lines)
 
@@ -116,7 +116,7 @@ def test_identical_rounds_appear_once_until_the_next_fault():
 
 
 @pytest.mark.parametrize("is_stored", [False, True])
-def test_latest_writes_behind_a_relayed_answer_are_drawn_even_if_their_lines_repeat(is_stored):
+def test_abridged_diagram_keeps_the_latest_writes_that_a_relayed_answer_depends_on(is_stored):
     def server_step(number):
         values = {"offset": str(min(number, 10))}
         changes = values if number <= 10 and not is_stored else {}
@@ -129,11 +129,11 @@ def test_latest_writes_behind_a_relayed_answer_are_drawn_even_if_their_lines_rep
 
 
 @pytest.mark.parametrize(("is_decisive", "heading"), [(True, "what happened"), (False, "the cause may be elsewhere")])
-def test_closing_table_says_when_it_lists_only_symptoms(is_decisive, heading):
+def test_failure_explanation_heading_says_whether_it_lists_causes_or_only_symptoms(is_decisive, heading):
     assert heading in next(draw_story([ToldEvent(1, "7", "node 1 reports", is_decisive)], 80))
 
 
-def test_closing_table_lists_the_last_restart_of_a_named_node_with_its_lines():
+def test_failure_explanation_includes_the_last_restart_of_an_involved_node():
     write, read = Step(1, StepKind.REQUEST, 1, {"write": 7}), Step(5, StepKind.REQUEST, 2, {})
     earlier, last, unrelated, too_late = (
         Step(time, StepKind.RESTART, node, lines=(8, 9)) for time, node in ((2, 1), (3, 1), (4, 3), (6, 1))

@@ -54,13 +54,13 @@ def simulate(*arguments):
 @pytest.mark.parametrize(
     "second", [subclass("lamport"), subclass("lamport", 'exercise = "berkeley"'), RIGHT.replace("lamport", "berkeley")]
 )
-def test_only_the_part_that_is_due_gets_a_row(due, second):
+def test_grader_grades_only_the_file_for_the_exercise_that_is_due(due, second):
     files = {"ana/lamport.py": RIGHT, "ana/berkeley.py": second, "bia/lamport.py": RIGHT}
     assert names(entries_of(files, due)) == [("ana", f"{due}.py"), ("bia", "lamport.py")]
 
 
 @pytest.mark.parametrize("neighbours", [{}, {"bia/berkeley.py": RIGHT.replace("lamport", "berkeley")}])
-def test_draft_of_an_earlier_part_is_ignored(neighbours):
+def test_grader_ignores_a_draft_solution_to_an_earlier_exercise(neighbours):
     second = subclass("lamport", 'exercise = "berkeley"')
     files = {"ana/lamport.py": RIGHT, "ana/attempt.py": OLDER, "ana/berkeley.py": second}
     (ana,) = (entry for entry in entries_of(files | neighbours, "berkeley") if entry.hand_in != "bia")
@@ -78,7 +78,7 @@ def test_draft_of_an_earlier_part_is_ignored(neighbours):
         ("lamport.py", "old/lamport.py", OLDER),
     ],
 )
-def test_gradescope_ignores_a_spare_file_and_says_so(main_file, spare, source):
+def test_gradescope_mode_reports_which_extra_file_it_ignored(main_file, spare, source):
     entry = graded({main_file: RIGHT, spare: source})
     assert entry.hand_in == "top"
     assert entry.remark == f"Graded {Path('top', main_file)} and ignored {Path('top', spare)}."
@@ -96,26 +96,26 @@ def results(files):
         ("Ana_7_assignsubmission_file_a.py", "Ana_7_assignsubmission_file_b.py"),
     ],
 )
-def test_student_with_two_different_solutions_gets_one_row_without_a_grade(first, second):
+def test_submission_with_two_different_solutions_is_marked_ambiguous_and_not_graded(first, second):
     anas, bias = entries_of({first: RIGHT, second: OLDER, "bia/mine.py": RIGHT})
     assert (anas.file, anas.rule, bias.rule) == (None, "ambiguous", None)
     assert f"{Path('top', first)}, {Path('top', second)}" in anas.remark
 
 
 @pytest.mark.parametrize("caios", [RIGHT, OLDER, STARTER, "{\\rtf1"], ids=["same", "other", "starter", "unreadable"])
-def test_small_section_keeps_a_row_for_each_student(caios):
+def test_students_in_a_small_class_section_folder_are_graded_separately(caios):
     files = {"morning/ana.py": RIGHT, "morning/caio/lamport.py": caios, "evening/bia.py": RIGHT}
     assert [entry.file.name for entry in entries_of(files)] == sorted(Path("top", name) for name in files)
 
 
-def test_student_gets_one_row_for_each_exercise_when_none_is_due():
+def test_grader_lists_each_of_a_students_exercises_if_no_exercise_is_specified():
     write_files(
         {"ana/a.py": RIGHT, "ana/b.py": RIGHT.replace("lamport", "berkeley"), "ana/c.py": STARTER, "bia.py": RIGHT}
     )
     assert names(roster(read_class(["."]), OUR_FILES)) == [("ana", "a.py"), ("ana", "b.py"), ("bia", "bia.py")]
 
 
-def test_draft_in_a_package_is_not_graded_instead_of_the_solution_that_the_package_exports():
+def test_package_with_an_exported_solution_and_a_draft_is_marked_ambiguous():
     package = {
         "__init__.py": "from .mine import *",
         "util.py": "",
@@ -126,7 +126,7 @@ def test_draft_in_a_package_is_not_graded_instead_of_the_solution_that_the_packa
     assert results(files | {"bia.py": RIGHT})[0] == ("ana", "mine.py", "ambiguous")
 
 
-def test_platform_rows_keep_the_names_from_the_download():
+def test_submissions_downloaded_from_canvas_keep_their_file_names_in_the_results():
     files = {"ana_11_901_mine.py": RIGHT, "bia_LATE_12_902_mine-1.py": RIGHT, "caio_13_text.html": ""}
     files |= {"anon_x7Kp2_903_mine.py": f"import util\n{RIGHT}", "anon_x7Kp2_904_util-2.py": ""}
     assert results(files) == [
@@ -138,7 +138,7 @@ def test_platform_rows_keep_the_names_from_the_download():
 
 
 @pytest.mark.parametrize("name", ["lab_1_{0}00_lamport.py", "sd_2024_{0}00_student{0}.py"])
-def test_teachers_file_numbering_is_not_mistaken_for_a_canvas_student(name):
+def test_numbered_file_names_are_not_mistaken_for_canvas_student_ids(name):
     assert [rule for *_names, rule in results({name.format(number): RIGHT for number in (1, 2, 3)})] == [None] * 3
 
 
@@ -168,7 +168,7 @@ def test_zipped_package_contents_are_importable_under_the_package_name():
 
 
 @pytest.mark.processes
-def test_ambiguous_submission_has_no_verdict_in_the_table_and_the_exit_status(capsys):
+def test_ambiguous_submission_gets_no_verdict_and_exit_status_3(capsys):
     write_files({"top/ana/a.py": RIGHT, "top/ana/b.py": OLDER, "top/bia.py": RIGHT})
     assert main(["simulate", "top", "--seeds", "0", "--level", "1", "--json", "--lang", "en"]) == 3
     rows = json.loads(capsys.readouterr().out)["files"]
@@ -176,7 +176,7 @@ def test_ambiguous_submission_has_no_verdict_in_the_table_and_the_exit_status(ca
     assert rows[0]["sentence"].count("Not graded") == 1
 
 
-def test_gradescope_does_not_choose_between_students():
+def test_gradescope_mode_refuses_a_folder_with_several_students_submissions():
     with pytest.raises(CommandError, match="--gradescope"):
         graded({"ana/lamport.py": RIGHT, "bia/mine.py": OLDER})
 
@@ -199,7 +199,7 @@ def test_one_students_folder_is_one_submission():
         (edited(RIGHT, {'exercise = "lamport"': ""}), "bia", 'exercise = "lamport"'),
     ],
 )
-def test_class_of_two_files_keeps_both_rows_and_shares_nothing(anas, name, body):
+def test_two_single_file_submissions_are_graded_separately_and_cannot_import_each_other(anas, name, body):
     entries = entries_of({"ana.py": anas, f"{name}.py": subclass("ana", body)})
     assert names(entries) == [("ana", "ana.py"), (name, f"{name}.py")]
     assert not any(helper_paths(entry.file, only_importable=True) for entry in entries if entry.file)
@@ -233,7 +233,7 @@ def test_folder_with_skipped_files_is_not_reported_as_empty(name):
 
 @pytest.mark.processes
 @pytest.mark.parametrize("argument", ["ana", "ana/second.py"])
-def test_failure_says_that_an_edited_library_was_ignored(argument, capsys):
+def test_failure_output_warns_that_edits_to_the_teachers_library_were_ignored(argument, capsys):
     write_files(TEACHER)
     files = {**STUDENT, "links.py": TEACHER["links.py"] + "MINE = 1", "util/ids.py": "from links import MINE"}
     write_files(files, Path("ana"))
@@ -245,7 +245,7 @@ def test_failure_says_that_an_edited_library_was_ignored(argument, capsys):
 
 @pytest.mark.processes
 @pytest.mark.parametrize(("body", "is_symptom"), [("return 1", True), ("return 1 / 0", False)])
-def test_class_table_says_when_a_line_is_only_a_symptom(body, is_symptom, capsys):
+def test_grading_output_warns_that_the_cause_may_not_be_on_the_reported_line(body, is_symptom, capsys):
     write_files({**TEACHER, "task.py": edited(TEACHER["task.py"], {"pass": "run.fail('Wrong text.')"})})
     write_files({**STUDENT, "util/ids.py": f"def new_id(): {body}"}, Path("ana"))
     assert simulate("ana") == 1
@@ -253,7 +253,7 @@ def test_class_table_says_when_a_line_is_only_a_symptom(body, is_symptom, capsys
 
 
 @pytest.mark.processes
-def test_project_mistaken_for_a_class_gets_advice_on_testing_it(capsys):
+def test_project_folder_mistaken_for_several_submissions_gets_a_hint_to_pass_the_main_file(capsys):
     write_files(TEACHER)
     write_files({name.replace("second", "part2"): source for name, source in STUDENT.items()}, Path("ana"))
     write_files({"draft.py": STUDENT["second.py"]}, Path("ana"))

@@ -62,18 +62,18 @@ HEAVY = {
 
 
 @pytest.mark.parametrize("case", HEAVY)
-def test_correct_25_nodes_pass_a_heavy_workload(case):
+def test_correct_solution_with_25_nodes_passes_a_heavy_workload(case):
     requests, source = HEAVY[case]
     assert first_run(source, task_with({"nodes": 25}, requests)).failure is None
 
 
-def test_every_node_may_report_each_of_many_requests():
+def test_many_reports_per_request_from_every_node_do_not_fail_the_run():
     source = node(request=f"{TO_ALL}; self.report(id=1); self.report(id=2)", message="self.report(id=1)")
     assert first_run(source, task_with({"nodes": 5}, client="for _ in range(900): yield 0, 1, {}")).failure is None
 
 
 @pytest.mark.parametrize("count", [3, 25])
-def test_traffic_that_keeps_growing_after_the_last_request_is_a_flood(count):
+def test_traffic_that_keeps_growing_after_the_last_request_is_reported_as_a_flood(count):
     source = node(
         "self.id == 1 and self.on_timer(0)", timer=f"self.count += 150; {stores('self.count')}; self.set_timer(0, 0.5)"
     )
@@ -82,7 +82,7 @@ def test_traffic_that_keeps_growing_after_the_last_request_is_a_flood(count):
 
 
 @pytest.mark.processes
-def test_run_whose_record_fills_the_memory_has_no_verdict():
+def test_simulation_whose_trace_exceeds_the_memory_limit_gives_no_verdict():
     source = node("self.on_timer(0)", timer="self.store(x=random.randbytes(16000)); self.set_timer(0, 0.001)")
     task = ExerciseFile(Path("task.py"), task_with(requests=FINAL_READ))
     pool = WorkerPool(Path("mine.py"), source, limits=Limits(memory_mib=100), exercise_file=task)
@@ -90,12 +90,12 @@ def test_run_whose_record_fills_the_memory_has_no_verdict():
         pool.test_level(1, range(1))
 
 
-def test_gossip_budget_is_the_same_in_the_seed_that_waits_longest():
+def test_gossip_solution_stays_within_its_message_budget_in_the_longest_running_seed():
     source = edited(SOLUTIONS["gossip"], {"if numbers:": "if True:", "0.8": "1.5"})
     assert task_search(source, TASKS["gossip"]).test_level(1, range(9, 12)) is None
 
 
-def test_idle_heartbeats_are_skipped_but_the_final_read_keeps_its_time():
+def test_simulator_skips_idle_heartbeats_without_moving_the_final_read():
     source, task = node(HEARTBEAT, timer=HEARTBEAT), task_with(requests=FINAL_READ)
     full, quick = first_run(source, task), first_run(source, task, skips_idling=True)
     assert len(quick.steps) < len(full.steps) / 4
@@ -116,7 +116,7 @@ def test_idle_heartbeats_are_skipped_but_the_final_read_keeps_its_time():
     ],
     ids=["variable", "generator", "disk", "clock", "timer", "message", "budget"],
 )
-def test_bug_that_needs_the_idle_time_is_still_found(start, timer, message, check_end):
+def test_skipping_idle_time_does_not_hide_bugs_that_occur_while_idle(start, timer, message, check_end):
     source = node(f"{start}; {HEARTBEAT}", message=message, timer=f"{timer}; {HEARTBEAT}")
     assert task_search(source, task_with({"nodes": 3}, FINAL_READ, check_end=check_end)).test_seed(1, 3)
 
@@ -134,12 +134,12 @@ def test_idle_time_is_skipped_only_if_no_random_event_could_end_it(message, is_s
     assert bool(first_run(source, task_with(requests=FINAL_READ), skips_idling=True).skipped_steps) == is_skipped
 
 
-def test_nodes_that_only_seem_idle_get_the_full_ten_seconds():
+def test_simulator_does_not_skip_time_for_nodes_that_only_seem_idle():
     source = node(HEARTBEAT, "assert self.count", timer=f"self.count |= random.random() < 0.06; {HEARTBEAT}")
     assert task_search(source, task_with({"nodes": 2}, FINAL_READ)).test_level(1, range(10)) is None
 
 
-def test_shared_variable_that_is_restored_before_the_run_ends_is_found():
+def test_variable_shared_between_nodes_is_detected_even_if_its_value_is_restored():
     source = node("BOX.append(1); self.set_timer(0, 1)", timer="BOX.pop()") + "BOX = []"
     with pytest.raises(FailureError, match="share the variable BOX"):
         task_search(source, task_with(requests=FINAL_READ)).test_level(1, range(1))
@@ -160,7 +160,7 @@ def test_shared_variable_that_is_restored_before_the_run_ends_is_found():
         ("def make(box):\n def add():\n  nonlocal box; box += 1\n return add\nadd = make(0)", "add()"),
     ],
 )
-def test_shared_object_that_changes_after_a_clean_check_is_found(outside, change):
+def test_shared_state_check_detects_a_change_made_after_an_earlier_check_passed(outside, change):
     snapshot = (solution := task_search(node() + outside, task_with()).solution).shared_state
     assert snapshot.changed_name() is None
     exec(change, solution.node_class.on_start.__globals__, {})
@@ -174,7 +174,7 @@ def test_slow_starting_solution_gets_faults_after_its_first_report():
     assert search.test_level(1, range(3)).failure.rule == "exception"
 
 
-def test_early_bridge_fault_restarts_only_crashable_nodes_in_levels_with_both_faults():
+def test_startup_faults_need_a_level_with_losses_and_restarts_and_spare_never_crash_nodes():
     def crashed_nodes(faults):
         exercise = task_search(node(), task_with({"faults": faults, "never_crash": [1]})).exercise
         return {run.faults[0].node for seed in range(40) for run in exercise.start_up_schedules(1, seed, 0.1)}

@@ -15,7 +15,7 @@ def test_healthy_cluster_has_no_active_faults():
     assert told(RoleState("s1"), RoleState("broker")) == []
 
 
-def test_every_fault_of_a_role_is_described():
+def test_active_fault_list_describes_every_kind_of_role_fault():
     lines = told(
         RoleState("s1", "paused"),
         RoleState("s2", "killed"),

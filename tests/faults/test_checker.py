@@ -90,11 +90,11 @@ def redo(evidence: Evidence, number: int, **changes: object) -> None:
     evidence.operations = operations
 
 
-def test_correct_history_breaks_no_rule(good):
+def test_history_checker_finds_no_violation_in_a_correct_history(good):
     assert check(good) == []
 
 
-def test_every_rule_has_a_test_that_breaks_it():
+def test_every_history_checker_invariant_has_a_test_that_violates_it():
     source = Path(__file__).read_text("utf-8")
     assert [name for name in RULES if f'"{name}"' not in source] == []
 

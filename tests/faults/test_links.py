@@ -22,15 +22,15 @@ def test_three_groups_are_cut_off_from_each_other():
 
 
 @pytest.mark.parametrize("text", ["s1 -> s2", "s1->s2"])
-def test_partition_with_an_arrow_cuts_one_direction(text):
+def test_arrow_syntax_creates_a_one_way_partition(text):
     assert ways(Partition.read(text)) == {("s1", "s2")}
 
 
-def test_partition_with_an_arrow_accepts_groups():
+def test_one_way_partition_accepts_a_group_of_roles():
     assert ways(Partition.read("s1,s2 -> broker")) == {("s1", "broker"), ("s2", "broker")}
 
 
-def test_delay_without_an_arrow_affects_both_directions():
+def test_delay_command_affects_both_directions_unless_arrow_syntax_is_used():
     assert Delay.read("s1 s2 200ms±50") == (
         Delay("s1", "s2", seconds=0.2, spread=0.05),
         Delay("s2", "s1", seconds=0.2, spread=0.05),

@@ -77,7 +77,7 @@ def test_messages_are_stored_and_shown_once_in_order_whichever_role_dies(harness
     assert [item.message for item in shown] == writer.stored
 
 
-def test_prompt_that_starts_without_the_broker_works_and_says_what_is_wrong(harness: FaultHarness):
+def test_chat_started_without_a_broker_works_and_reports_the_broker_as_down(harness: FaultHarness):
     harness.coordinator()
     with chat_of(harness) as chat:
         wait_until(lambda: len(chat.check_cluster().observations.listed or ()) == 3, "the reference lists all servers")
@@ -94,7 +94,7 @@ def test_prompt_that_starts_without_the_broker_works_and_says_what_is_wrong(harn
         wait_until(lambda: check_health(ChatSession(chat)).problems == (), "the servers have greeted the new broker")
 
 
-def test_idle_chat_learns_servers_from_its_status_line(harness: FaultHarness):
+def test_idle_client_learns_failover_servers_from_its_periodic_health_check(harness: FaultHarness):
     with chat_of(harness) as chat:
         chat.check_cluster()
         harness.do(Kill("reference"))
@@ -115,7 +115,7 @@ def test_client_bypasses_a_paused_broker_and_its_write_is_stored_once(harness: F
         assert [item.message for item in client.history(channel="geral")] == ["once", "last"]
 
 
-def test_client_can_choose_the_coordinator_or_only_the_broker(harness: FaultHarness):
+def test_direct_client_survives_a_broker_crash_but_a_broker_only_client_fails(harness: FaultHarness):
     address = harness.cluster.broker
     with Client(address, through="server") as direct, Client(address, through="broker", settings=IMPATIENT) as held:
         wait_until(lambda: direct.login("ana") and direct.entrance == harness.coordinator(), "it is at the coordinator")

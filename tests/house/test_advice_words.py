@@ -37,16 +37,16 @@ def unknown_words(sentence):
     yield from (f"/{name}" for name in PROMPT_COMMAND.findall(sentence) if not (command_named(name) or name in UNITS))
 
 
-def test_every_command_and_flag_in_a_sentence_exists(pairs):
+def test_every_command_and_flag_mentioned_in_user_facing_text_exists(pairs):
     assert [(word, sentence) for pair in pairs for sentence in pair for word in unknown_words(sentence)] == []
 
 
-def test_advice_check_detects_each_kind_of_mistake():
+def test_user_facing_text_check_detects_unknown_commands_and_flags():
     sentence = "Run `coreto chat --join X` or `coreto begin`, add --sideways, or type /explode."
     assert list(unknown_words(sentence)) == ["--join", "begin", "--sideways", "/explode"]
 
 
-def test_both_languages_name_the_same_flags(pairs):
+def test_translations_mention_the_same_flags_as_the_english_text(pairs):
     def flags(sentence):
         return set(advised_flags(sentence.replace("`", " ")))
 
@@ -58,7 +58,7 @@ def sentences_in(node):
     return [call.args[0].value for call in calls if isinstance(call.args[0], ast.Constant)]
 
 
-def test_client_library_messages_with_a_flag_also_have_a_flagless_wording():
+def test_client_errors_that_suggest_a_flag_have_a_fallback_wording_without_it():
     """It serves many commands, which have different flags."""
     unguarded = []
     for source in (file.read_text("utf-8") for file in (APP / "client").glob("*.py")):
@@ -73,6 +73,6 @@ def test_client_library_messages_with_a_flag_also_have_a_flagless_wording():
 
 
 @pytest.mark.parametrize(("command", "shown"), [("admin", "Add --join CODE."), ("chat", "Ask `coreto key --json`.")])
-def test_wording_is_chosen_by_the_flags_of_the_running_command(command, shown):
+def test_error_advice_suggests_only_flags_that_the_running_command_accepts(command, shown):
     with offering(flags_of(command)):
         assert usable_advice("Add --join CODE.", "Ask `coreto key --json`.") == shown

@@ -35,7 +35,7 @@ def fields(message: str) -> set[str]:
     return {name for _text, name, *_ in Formatter().parse(message) if name is not None}
 
 
-def test_catalogue_contains_the_messages_in_the_code_and_no_others():
+def test_translation_catalogue_contains_exactly_the_strings_used_in_the_code():
     listed = {message.id for message in translated() if message.id}
     assert listed == spoken(), "run scripts/messages"
 
@@ -49,7 +49,7 @@ def hidden(tree: ast.Module) -> Iterator[int]:
                     yield node.lineno
 
 
-def test_no_message_is_inside_an_f_string():
+def test_no_translatable_string_is_inside_an_f_string():
     assert list(hidden(ast.parse("""f"{_('here')}: {there}\""""))) == [1]
     sources = {path: path.read_text("utf-8") for path in (ROOT / "app").rglob("*.py")}
     suspects = {path: text for path, text in sources.items() if CALL.search(text) and F_STRING.search(text)}

@@ -56,7 +56,7 @@ def test_there_are_no_circular_imports():
     TopologicalSorter({module: graph.find_modules_directly_imported_by(module) for module in graph.modules}).prepare()
 
 
-def test_list_of_unformatted_javascript_only_shrinks():
+def test_prettier_ignore_list_does_not_grow_or_use_wildcards():
     listed = [line for line in (ROOT / ".prettierignore").read_text("utf-8").splitlines() if not line.startswith("#")]
     assert len(listed) <= UNFORMATTED_MAX
     assert not [line for line in listed if "*" in line or (ROOT / line).is_dir()]

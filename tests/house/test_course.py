@@ -30,7 +30,7 @@ TAUGHT = {
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_all_but_three_requirements_link_to_a_lesson_that_covers_them(language):
+def test_course_requirements_link_to_lessons_that_cover_them(language):
     cards = {lesson.name: repr(lesson.cards) for lesson in shipped_lessons(language)}
     rows = re.findall(r"(?m)^\| \*\*.*", (ROOT / f"docs/{language}/course.md").read_text("utf-8"))
     named = dict(zip(re.findall(r"(?m)^\| \*\*(.+?)\.\*\*", COURSE), rows, strict=True))
@@ -41,7 +41,7 @@ def test_all_but_three_requirements_link_to_a_lesson_that_covers_them(language):
         assert all(re.search(word, cards[name]) for name in linked), requirement
 
 
-def test_prompt_commands_of_the_course_page_succeed():
+def test_chat_commands_shown_in_the_course_docs_succeed():
     *lines, why = re.findall(r"`(/\w[^`]*)`", COURSE)
     typed = "\n".join([*lines, "/publish sala fim", why, ""])  # a write waits for the election, as a person does
     finished = run("up", "--ephemeral", "--base-port", free_base_port(), commands=typed)
@@ -51,6 +51,6 @@ def test_prompt_commands_of_the_course_page_succeed():
 
 
 @pytest.mark.parametrize("command", re.findall(r"`coreto ((?:bot|admin) [^`]*)`", COURSE))
-def test_shell_command_of_the_course_page_succeeds(cluster, run_cli, command):
+def test_shell_commands_shown_in_the_course_docs_succeed(cluster, run_cli, command):
     finished = run_cli(*command.split(), "--base-port", cluster.base_port)
     assert finished.returncode == 0, finished

@@ -74,7 +74,7 @@ def run_python(*arguments, folder):
     )
 
 
-def test_only_undeclared_crashes_fail_a_test_and_show_their_traceback(tmp_path):
+def test_unexpected_background_crash_fails_a_test_but_an_expected_one_does_not(tmp_path):
     (tmp_path / "conftest.py").write_text(PLUGIN)
     (tmp_path / "test_suite.py").write_text(SUITE)
     run_python("-m", "pytest", "--junitxml=report.xml", f"--basetemp={tmp_path / 'temporary'}", folder=tmp_path)
@@ -84,7 +84,7 @@ def test_only_undeclared_crashes_fail_a_test_and_show_their_traceback(tmp_path):
     assert all("in <lambda>" in text and "KeyError" in text for text in failures.values())
 
 
-def test_script_that_survives_a_crash_exits_with_status_70(tmp_path):
+def test_crash_guard_exits_with_status_70_if_a_script_swallows_a_crash(tmp_path):
     (tmp_path / "benchmark.py").write_text("from coreto.net.crash_log import explain\nexplain(KeyError())")
     finished = run_python("-m", "tests.support.crashes", "benchmark", folder=tmp_path)
     assert finished.returncode == 70
@@ -92,7 +92,7 @@ def test_script_that_survives_a_crash_exits_with_status_70(tmp_path):
 
 
 @pytest.mark.parametrize("role", ["s1", "broker", "proxy", "reference", "view"])
-def test_crash_that_the_supervisor_survives_is_noticed_in_each_kind_of_role(role, monkeypatch):
+def test_crash_guard_detects_role_crashes_that_the_supervisor_handles(role, monkeypatch):
     workers, notices = [], []
     run = Worker._run
     monkeypatch.setattr(Worker, "_run", lambda worker, control: workers.append(worker) or run(worker, control))
@@ -107,7 +107,7 @@ def test_crash_that_the_supervisor_survives_is_noticed_in_each_kind_of_role(role
 
 
 @pytest.mark.skipif(os.name != "posix", reason="Windows has no such signals")
-def test_child_that_aborts_is_noticed():
+def test_crash_guard_detects_an_aborted_child_process():
     with CrashWatcher() as watcher:
         child = ChildProcess([], before=["sh", "-c", "ulimit -c 0; kill -ABRT $$"])
         child.close()
@@ -115,7 +115,7 @@ def test_child_that_aborts_is_noticed():
     assert traceback.endswith("ChildAbortedError")
 
 
-def test_uncaught_exception_in_a_page_is_noticed(browser):
+def test_crash_guard_detects_an_uncaught_javascript_exception(browser):
     with CrashWatcher() as watcher, closing(browser.new_page()) as page:
         with page.context.expect_event("weberror"):
             page.set_content("<script>function clumsy() { null.length } clumsy()</script>")

@@ -102,15 +102,15 @@ def files_where(test):
     return {path.relative_to(APP).as_posix() for path in APP.rglob("*.py") if test(path.read_text("utf-8"))}
 
 
-def test_every_deletion_and_overwrite_is_centralised_or_audited():
+def test_only_allowlisted_modules_delete_or_overwrite_files():
     assert files_where(destroys_files) == {THE_ONE_PLACE, *AUDITED}
 
 
-def test_whole_folders_are_deleted_only_where_coreto_has_created_them():
+def test_only_allowlisted_modules_call_rmtree():
     assert files_where(lambda source: "rmtree" in source) == MAY_DELETE_TREES
 
 
-def test_audit_detects_every_way_to_destroy_a_file():
+def test_source_scan_distinguishes_destructive_file_calls_from_harmless_ones():
     destructive = ["p.unlink()", "f(shutil.rmtree)", "p.replace(q())", "p.open('wb')", "open(p, 'w')", "move(p, q)"]
     harmless = ["text.replace(a, b)", "p.open('rb')", "p.open('xb')", "names.remove(a)"]
     assert [line for line in [*destructive, *harmless] if destroys_files(line)] == destructive

@@ -107,12 +107,12 @@ def wrong_sections(text: str) -> list[str]:
     return wrong
 
 
-def test_every_section_that_is_cited_exists():
+def test_every_cited_design_doc_section_exists():
     found = [f"{path}: {wrong}" for path, text in written() for wrong in wrong_sections(text)]
     assert not found, "\n".join(found)
 
 
-def test_every_rule_that_is_cited_exists():
+def test_every_cited_protocol_rule_exists_in_the_design_docs():
     known = rules()
     found = [
         f"{path}: {rule}"
@@ -123,7 +123,7 @@ def test_every_rule_that_is_cited_exists():
     assert not found, "\n".join(found)
 
 
-def test_every_rule_is_cited_in_the_code_or_in_the_location_table():
+def test_every_protocol_rule_in_the_design_docs_is_traceable_to_the_code():
     table = text_of(DESIGN / "replication.md").partition("Where each rule lives\n")[2]
     placed = set(RULE.findall("\n".join(re.findall(r"^\| ([^|]+) \|", table, re.MULTILINE))))
     implementing = tuple(f"app/coreto/{package}/" for package in ("core", "launcher", "roles", "store"))
@@ -190,7 +190,7 @@ def leads_nowhere(path: Path, target: str) -> bool:
     return not there.exists() or (anchor != "" and anchor not in anchors(there))
 
 
-def test_every_link_has_a_target():
+def test_documentation_has_no_broken_links():
     found = [
         f"{path.relative_to(ROOT)}: {target}"
         for path in pages()
@@ -216,7 +216,7 @@ def defines(source: str, name: str) -> bool:
     return re.search(rf"^\s*(?:(?:class|def) {name}\b|{name}(?:: .*)? = |{name}: )", source, re.MULTILINE) is not None
 
 
-def test_every_function_mentioned_in_the_pages_is_in_its_file():
+def test_every_function_linked_from_the_design_docs_exists_in_the_linked_file():
     found = [
         f"{path.relative_to(ROOT)}: {name} is not in {target}"
         for path in (MAP, *DESIGN.glob("*.md"))

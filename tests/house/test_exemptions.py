@@ -24,7 +24,7 @@ def manual_text(page):
 
 
 @pytest.mark.parametrize("pattern", GENERATORS)
-def test_every_generator_exemption_quotes_the_manual(pattern):
+def test_every_exemption_in_a_random_test_generator_quotes_the_manual(pattern):
     source = "".join(path.read_text("utf-8") for path in ROOT.glob(pattern))
     exemptions = EXEMPTION.findall(source)
     assert 0 < len(exemptions) == source.count("Exempt by")

@@ -92,11 +92,11 @@ def work_through(title, folder):
         only=["Running the tests", "A checker rule"],
     ),
 )
-def test_exercise_prints_what_the_page_shows(title, tmp_path):
+def test_documented_exercise_prints_the_output_shown_in_the_docs(title, tmp_path):
     work_through(title, tmp_path)
 
 
-def test_example_tab_follows_the_playhead(browser, tmp_path):
+def test_documented_example_web_tab_shows_the_state_at_the_playback_position(browser, tmp_path):
     work_through("A tab in the web interface", tmp_path)
     with tab(browser, (tmp_path / "run.html").as_uri()) as page:
         page.get_by_text("Alive", exact=True).click()

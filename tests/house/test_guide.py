@@ -16,18 +16,18 @@ LINK = re.compile(r"\]\(([^)]+)\)")
 
 
 @pytest.mark.parametrize("path", PAGES, ids=lambda path: str(path.relative_to(FOLDER)))
-def test_page_matches_its_scenario(path):
+def test_generated_scenario_docs_are_up_to_date(path):
     assert path.read_text("utf-8") == PAGES[path], "run scripts/guide"
 
 
-def test_every_scenario_has_a_page():
+def test_every_scenario_has_a_documentation_page():
     for language in WORDS:
         found = {path.stem for path in (FOLDER / language / "guide").glob("*.md")} - {"README"}
         assert found == set(names())
 
 
 @pytest.mark.parametrize("path", PAGES, ids=lambda path: str(path.relative_to(FOLDER)))
-def test_every_link_of_a_page_leads_to_a_file(path):
+def test_scenario_docs_have_no_broken_links(path):
     assert not [link for link in LINK.findall(PAGES[path]) if not (path.parent / link).exists()]
 
 
@@ -43,5 +43,5 @@ def test_every_picture_belongs_to_a_scenario():
     assert {path.stem for path in PICTURES.glob("*/*.svg")} == set(names())
 
 
-def test_no_page_documents_a_refusal_that_only_old_logs_produce():
+def test_scenario_docs_do_not_mention_the_obsolete_expired_key_error():
     assert [path for path, text in PAGES.items() if "expired_key" in text] == []

@@ -20,7 +20,7 @@ program()
 """
 
 
-def test_chat_survives_a_kill_and_exports_a_table_without_the_tools(tmp_path):
+def test_chat_works_without_importing_the_optional_tool_packages(tmp_path):
     finished = subprocess.run(
         [sys.executable, "-c", WITHOUT_TOOLS, "up", "--ephemeral", "--base-port", str(free_base_port())],
         input="/login ana\n/channel sala\n/kill s3\n/publish sala oi\n/export sala.csv sala\n",

@@ -89,12 +89,12 @@ def test_each_page_links_to_the_other_language_at_the_top(page):
         assert f"]({Path(link).as_posix()})" in text_of(here).partition("##")[0]
 
 
-def test_the_readme_shows_the_page_in_its_language():
+def test_each_readme_shows_the_web_interface_animation_in_its_own_language():
     for page, language in (("README.md", "en"), ("README.pt.md", "pt")):
         assert f"](docs/pictures/page/election.{language}.gif)" in text_of(page)
 
 
-def test_a_majority_is_connected_after_each_command_of_the_ten_minutes_page():
+def test_ten_minute_tutorial_never_leaves_the_cluster_without_a_majority():
     """The page promises that the chat goes on."""
     servers = {"s1", "s2", "s3"}
     running, groups = set(servers), [servers]
@@ -114,7 +114,7 @@ def test_a_majority_is_connected_after_each_command_of_the_ten_minutes_page():
     assert running == servers
 
 
-def test_list_of_pages_contains_every_page():
+def test_documentation_index_links_to_every_page():
     listed = text_of("docs/README.md")
     for language in ("en", "pt"):
         listed += text_of(f"docs/{language}/README.md").replace("](", f"]({language}/")
@@ -126,7 +126,7 @@ def test_list_of_pages_contains_every_page():
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_every_page_is_a_chapter_of_the_guide(language):
+def test_every_documentation_page_is_available_through_the_guide_command(language):
     """`coreto guide` reads the index of the language, and understands only a list item that begins with a link."""
     pages = {f"{language}/{path.name}" for path in (ROOT / "docs" / language).glob("*.md")}
     assert pages - {chapter.path for chapter in chapters(documents(), language)} == {f"{language}/README.md"}
@@ -139,19 +139,19 @@ def test_protocol_page_recommends_a_reply_timeout():
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_index_begins_with_the_installation_and_the_course_page_leads_to_the_exercises(language):
+def test_docs_index_starts_with_installation_and_course_docs_link_to_the_exercises(language):
     _title, first_section, *_others = text_of(f"docs/{language}/README.md").split("\n## ")
     assert "](running.md)" in first_section
     assert "](exercises/README.md)" in text_of(f"docs/{language}/course.md")
 
 
-def test_first_hour_guide_shows_the_commit_format_and_no_recipe_discards_edits():
+def test_contributor_docs_show_the_commit_format_and_no_destructive_git_commands():
     assert re.search(r'commit\'s subject[^"]*"[a-z]+: [A-Z]', text_of("docs/contributing.md"))
     for page in ("docs/contributing.md", "docs/extending.md", "docs/testing.md"):
         assert not re.search(r"git (checkout|restore|reset|clean)", text_of(page)), page
 
 
-def test_both_languages_have_the_same_files():
+def test_english_and_portuguese_docs_have_the_same_files():
     english, portuguese = (
         {path.relative_to(folder) for path in folder.rglob("*.md")} for folder in (ROOT / "docs/en", ROOT / "docs/pt")
     )

@@ -8,11 +8,11 @@ from scripts.generating.pages.reference_page import PAGES, STATUSES, flag_rows, 
 
 
 @pytest.mark.parametrize("language", PAGES)
-def test_reference_matches_the_code(language):
+def test_generated_command_reference_is_up_to_date(language):
     assert PAGES[language].read_text("utf-8") == page(language), "run scripts/commands"
 
 
-def test_reference_has_every_flag_that_the_help_lists():
+def test_command_reference_documents_every_flag_in_the_help():
     text = PAGES["en"].read_text("utf-8")
     listed = {
         name for action in flag_actions(build()[0]) if action.help != "==SUPPRESS==" for name in action.option_strings
@@ -20,11 +20,11 @@ def test_reference_has_every_flag_that_the_help_lists():
     assert {name for name in listed if f"`{name}" not in text} == {"-h", "--version"}
 
 
-def test_reference_has_every_exit_status():
+def test_command_reference_documents_every_exit_status():
     assert {value for name, value in vars(statuses).items() if type(value) is int} <= set(STATUSES)
 
 
-def test_each_command_names_all_its_flags_in_its_own_section():
+def test_command_reference_lists_each_commands_flags_in_its_section():
     text = PAGES["en"].read_text("utf-8")
     shared = text.partition("\n## Shared flags\n")[2].partition("\n#")[0]
     for path, _text, parser in leaves(build()[0], "coreto", ""):

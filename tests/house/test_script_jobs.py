@@ -107,7 +107,7 @@ def run_script(checkout, job, statuses=(0,)):
     return finished.stdout
 
 
-def test_every_script_and_every_measurement_has_a_job():
+def test_every_developer_script_and_measurement_has_a_smoke_test():
     jobs = [job.split() for job in (*JOBS, *MEASUREMENTS)]
     scripts = {path.name for path in (ROOT / "scripts").iterdir() if path.is_file() and not path.suffix}
     assert scripts == {job[0] for job in jobs} | {*GENERATORS, *RUN_ELSEWHERE, *OWN_TESTS}
@@ -117,7 +117,7 @@ def test_every_script_and_every_measurement_has_a_job():
 
 
 @pytest.mark.parametrize("script", GENERATORS)
-def test_generator_restores_its_emptied_file(checkout, script):
+def test_generator_script_reproduces_its_committed_output_file(checkout, script):
     file = GENERATORS[script]
     (checkout / file).write_text("")
     run_script(checkout, script)
@@ -125,27 +125,27 @@ def test_generator_restores_its_emptied_file(checkout, script):
 
 
 @pytest.mark.parametrize("job", marked(JOBS, nightly, but=["release --notes"]))
-def test_job_prints_its_result(checkout, job):
+def test_each_developer_script_prints_its_expected_output(checkout, job):
     assert re.search(JOBS[job], run_script(checkout, job, statuses=DONE_OR_GOAL_MISSED), re.MULTILINE)
 
 
 @nightly
 @pytest.mark.parametrize("job", MEASUREMENTS)
-def test_measurement_prints_a_figure(checkout, job):
+def test_each_measurement_script_prints_a_number(checkout, job):
     require("nats-server")
     assert re.search(r"\d", run_script(checkout, job, statuses=DONE_OR_GOAL_MISSED))
 
 
 @nightly
 @needs("nats-server")
-def test_bench_peers_compares_with_nats():
+def test_bench_peers_script_prints_a_comparison_with_nats():
     """It installs the checkout into an environment of its own, which must not point to a copy."""
     with machine_network():
         printed = run_script(ROOT, "bench-peers --pairs 1 --idle-seconds 0")
     assert "Coreto, threads / NATS" in printed
 
 
-def test_run_starts_the_program(checkout):
+def test_run_script_starts_coreto(checkout):
     assert run_script(checkout, "run --version").startswith("coreto ")
 
 
@@ -166,7 +166,7 @@ def test_format_script_reformats_a_file(checkout):
 
 
 @nightly
-def test_mutate_kills_the_mutants_of_its_smallest_subject(checkout):
+def test_mutation_testing_script_kills_all_mutants_of_the_majority_code(checkout):
     with machine_network():  # it installs mutmut
         printed = run_script(checkout, "mutate majority")
     assert re.match(r"majority: [1-9]\d* killed, 0 left", printed)

@@ -16,7 +16,7 @@ INSTALLERS = ("apt-get", "pip", "python", "python3", "npm", "tmux")
 
 
 @pytest.mark.parametrize("name", sorted(set(SCRIPTS) - RUNS))
-def test_help_is_printed_without_installing_anything(tmp_path, name):
+def test_developer_scripts_print_help_without_installing_anything(tmp_path, name):
     shutil.copytree(FOLDER, tmp_path / "scripts", ignore=shutil.ignore_patterns("measuring", "__pycache__"))
     (tmp_path / "bin").mkdir()
     for installer in INSTALLERS:
@@ -36,6 +36,6 @@ def test_help_is_printed_without_installing_anything(tmp_path, name):
     assert sorted(path.name for path in tmp_path.iterdir()) == ["bin", "scripts"]
 
 
-def test_index_names_every_script():
+def test_scripts_readme_lists_every_script():
     index = (FOLDER / "README.md").read_text("utf-8")
     assert not [name for name in SCRIPTS if f"`{name}`" not in index]

@@ -48,12 +48,12 @@ def sleep_in_a_thread():
         (sleep_in_a_thread, "sleeps"),
     ],
 )
-def test_compute_test_that_does_io_fails(act, deed):
+def test_io_guard_fails_a_compute_only_test_that_does_io(act, deed):
     with pytest.raises(pytest.fail.Exception, match=deed), only_computing():
         act()
 
 
-def test_thread_of_an_earlier_test_may_sleep():
+def test_io_guard_ignores_a_sleep_in_a_thread_left_by_an_earlier_test():
     go = threading.Event()
     earlier = threading.Thread(target=lambda: go.wait() and time.sleep(0))
     earlier.start()
@@ -62,7 +62,7 @@ def test_thread_of_an_earlier_test_may_sleep():
         earlier.join()
 
 
-def test_most_specific_line_of_a_list_decides():
+def test_most_specific_pattern_wins_in_a_test_selection_list():
     listing = Listing(
         "wire\n!wire/test_codec.py\nwire/test_codec.py::test_one  # why\n!wire/test_codec.py::test_one[b]"
     )
@@ -74,7 +74,7 @@ def test_most_specific_line_of_a_list_decides():
     assert not listing.has_part_of("wireless/test_chat.py")
 
 
-def test_everything_on_the_default_list_exists():
+def test_every_entry_in_the_default_test_list_exists():
     for entry in DEFAULT.listed:
         file, *names = entry.partition("[")[0].split("::")
         assert (TESTS / file).exists(), entry
@@ -90,7 +90,7 @@ def test_marked_test_runs_only_in_its_own_tier(request, marked_tier):
     assert [tier for tier in tiers if selects(tier, request.node)] == [marked_tier]
 
 
-def test_test_that_the_ci_leaves_out_needs_a_reason(request):
+def test_marker_that_excludes_a_test_from_ci_requires_a_reason(request):
     request.node.add_marker("nightly")
     with pytest.raises(pytest.UsageError, match="needs the reason"):
         selects("ci", request.node)
@@ -150,7 +150,7 @@ def test_of_processes(): assert False
         (["-x"], 1, ["compute", "processes"]),
     ],
 )
-def test_stages_run_each_selected_test_once_in_the_order_of_the_groups(tmp_path, selection, status, names):
+def test_staged_runner_runs_each_selected_test_once_in_group_order(tmp_path, selection, status, names):
     (tmp_path / "conftest.py").write_text(STAGED_CONFTEST)
     (tmp_path / "test_a.py").write_text(STAGED_TESTS)
     (tmp_path / "test_b.py").write_text("def test_of_compute(): pass")
@@ -198,7 +198,7 @@ def test_pytest_prints_its_tier_and_runs_a_named_test_from_any_tier(tmp_path, se
     assert f"tier: {tier}" in done.stdout
 
 
-def test_hosted_workflow_has_a_job_for_each_group():
+def test_github_workflow_has_a_job_for_each_test_group():
     workflow = yaml.safe_load((TESTS.parent / ".github/workflows/test.yml").read_text("utf-8"))
     assert sorted(workflow["jobs"]["suite"]["strategy"]["matrix"]["group"]) == sorted(GROUPS)
 
@@ -225,7 +225,7 @@ def test_test_group_is_derived_from_its_fixtures(request, monkeypatch):
     assert group_of(request.node) == "namespaces"
 
 
-def test_worker_that_replaces_a_crashed_one_gets_ports():
+def test_replacement_for_a_crashed_pytest_worker_gets_a_port_range():
     assert len(share(EVERY_BASE, WORKERS_MAX + 1, WORKERS_MAX)) > 4 * SPAN
 
 

@@ -13,12 +13,12 @@ OURS = {"status", "members", "promote", "remove"}
 """Services beyond the course protocol, which answer with what happens to be so."""
 
 
-def test_vectors_file_is_up_to_date():
+def test_protocol_test_vectors_are_up_to_date():
     assert make() == VECTORS, "run scripts/vectors, and look at what has changed"
     assert text() == FILE.read_text("utf-8"), "run scripts/vectors"
 
 
-def test_vectors_file_contains_every_service_of_the_course_protocol():
+def test_protocol_test_vectors_cover_every_service():
     assert {vector["request"]["decoded"]["service"] for vector in VECTORS["exchanges"]} >= READERS.keys() - OURS
 
 

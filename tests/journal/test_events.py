@@ -34,6 +34,6 @@ def test_every_kind_of_event_has_its_own_tag():
     assert len({kind.__struct_config__.tag for kind in kinds}) == len(kinds)
 
 
-def test_an_event_cannot_be_changed():
+def test_journal_events_are_immutable():
     with pytest.raises(AttributeError):
         EXAMPLES[0].clock = 9  # type: ignore[misc]

@@ -81,7 +81,7 @@ def test_closed_journal_ignores_events(tmp_path):
 
 
 @pytest.mark.skipif(not FULL.exists(), reason="needs a device that is always full")
-def test_failing_disk_is_reported_once_and_does_not_raise_an_exception():
+def test_journal_write_error_is_reported_once_and_does_not_raise():
     said = written(FULL, STATE_EVENT, STATE_EVENT)
     assert len(said) == 1
     assert str(FULL) in said[0]

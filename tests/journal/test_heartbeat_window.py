@@ -3,7 +3,7 @@
 from coreto.journal.heartbeat_window import HeartbeatWindow
 
 
-def test_receiver_window_is_wider_than_the_sender_window():
+def test_heartbeat_recording_window_is_wider_for_receives_than_for_sends():
     now = 100.0
     window = HeartbeatWindow(always=False, now=lambda: now)
     assert (window.records_sent, window.records_received) == (False, False)
@@ -14,7 +14,7 @@ def test_receiver_window_is_wider_than_the_sender_window():
     assert seen == [(False, True), (True, True), (False, True), (False, False)]
 
 
-def test_extending_leaves_no_gap_and_never_shortens():
+def test_extending_the_heartbeat_recording_window_never_shortens_or_interrupts_it():
     now = 100.0
     window, always = (HeartbeatWindow(always=always, now=lambda: now) for always in (False, True))
     window.extend(10)

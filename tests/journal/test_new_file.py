@@ -11,7 +11,7 @@ JOURNAL = '{"journal":"coreto","version":1}\n'
 DRAWING = '<svg xmlns="http://www.w3.org/2000/svg"/>'
 
 
-def test_earlier_file_of_the_same_kind_is_renamed_with_a_number_and_reported(tmp_path):
+def test_existing_output_file_is_renamed_to_a_numbered_backup_with_a_notice(tmp_path):
     told: list[str] = []
     path = tmp_path / "run.jsonl"
     for number in range(3):
@@ -41,7 +41,7 @@ def test_saving_the_same_content_again_does_not_create_a_second_file(tmp_path):
     assert told == []
 
 
-def test_empty_file_is_overwritten(tmp_path):
+def test_empty_output_file_is_overwritten_without_a_backup(tmp_path):
     path = tmp_path / "x.svg"
     path.touch()
     write_new(path, DRAWING, print)
@@ -49,13 +49,13 @@ def test_empty_file_is_overwritten(tmp_path):
 
 
 @not_on_windows("Windows has no /dev/stdout")
-def test_pipe_is_written_to_directly(capfdbinary):
+def test_output_to_dev_stdout_is_written_directly(capfdbinary):
     with open_new(picture_path("/dev/stdout", print), b"<svg", print) as file:
         file.write(b"<svg")
     assert capfdbinary.readouterr().out == b"<svg"
 
 
-def test_renamed_file_gets_a_free_number(tmp_path):
+def test_backup_of_an_output_file_gets_the_next_unused_number(tmp_path):
     for name in ("a.txt", "a.1.txt", "a.2.txt"):
         (tmp_path / name).write_text(name, "utf-8")
     assert keep_beside(tmp_path / "a.txt") == tmp_path / "a.3.txt"
@@ -75,7 +75,7 @@ def test_png_or_pdf_extension_of_a_picture_is_replaced_by_svg(named, path):
     assert len(told) == (named != path)
 
 
-def test_checking_the_path_of_a_picture_does_not_change_any_file(tmp_path):
+def test_validating_an_svg_output_path_does_not_change_any_file(tmp_path):
     check_picture(tmp_path / "new.svg")
     (tmp_path / "thesis.svg").write_text("words", "utf-8")
     with pytest.raises(FileExistsError):

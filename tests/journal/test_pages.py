@@ -28,12 +28,12 @@ def filled(most, most_bytes, count, size):
 
 
 @pytest.mark.parametrize("count", [0, 1, 999, 1000])
-def test_all_messages_are_kept_until_their_number_reaches_the_limit(count):
+def test_trace_buffer_keeps_all_messages_below_its_count_limit(count):
     pages = filled(1000, MANY, count, 1000)
     assert numbers(pages) == list(range(count))
 
 
-def test_oldest_pages_are_dropped_when_there_are_too_many_messages():
+def test_trace_buffer_drops_its_oldest_messages_above_its_count_limit():
     size = PAGE_BYTES // 10
     pages = filled(50, MANY, 1000, size)
     kept = numbers(pages)
@@ -42,7 +42,7 @@ def test_oldest_pages_are_dropped_when_there_are_too_many_messages():
 
 
 @pytest.mark.parametrize("size", [100, PAGE_BYTES // 10, 10 * PAGE_BYTES])
-def test_fewer_messages_are_kept_if_they_are_large(size):
+def test_trace_buffer_respects_its_byte_limit_when_messages_are_large(size):
     """A message with hundreds of requests needs as much memory as hundreds of small ones."""
     most_bytes = 40 * PAGE_BYTES
     pages = filled(MANY, most_bytes, 80 * PAGE_BYTES // size, size)
@@ -52,14 +52,14 @@ def test_fewer_messages_are_kept_if_they_are_large(size):
     assert [one.first for one in kept][-1] == 80 * PAGE_BYTES // size - 1
 
 
-def test_huge_message_is_kept_until_the_next_one_arrives():
+def test_trace_buffer_keeps_an_oversized_message_until_the_next_one_arrives():
     pages = filled(10, PAGE_BYTES, 1, 5 * PAGE_BYTES)
     assert numbers(pages) == [0]
     pages.append(message(1))
     assert numbers(pages) == [1]
 
 
-def test_full_pages_do_not_reserve_memory_for_further_messages():
+def test_trace_buffer_uses_little_more_memory_than_its_encoded_messages():
     tracemalloc.start()
     try:
         pages = filled(MANY, MANY, 40 * PAGE_BYTES // 200, 200)

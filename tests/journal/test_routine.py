@@ -52,7 +52,7 @@ def test_long_idle_period_takes_a_few_bytes_per_event(tmp_path):
     assert read_journal(path)[1] == events
 
 
-def test_appends_with_entries_and_acks_of_new_entries_have_lines_of_their_own(tmp_path):
+def test_journal_does_not_compact_appends_or_acks_that_carry_new_entries(tmp_path):
     events = [*beats(20, kind="append", first=3, last=3), *beats(20, kind="ack", last=3), *beats(1, kind="ack", last=4)]
     kinds = [line.get("kind", "routine") for line in written(tmp_path / "run.jsonl", events)]
     assert kinds == [*["append"] * 20, "ack", "routine", "ack"]
@@ -74,7 +74,7 @@ def test_state_event_is_flushed_immediately_with_the_preceding_messages(tmp_path
         {"app": -5.0}, {"time": 0.0}, {"clock": 2**63}, {"stamp": -1}, {"peer": "x" * 2000}, {"cause": "ç"},
     ],
 )  # fmt: skip
-def test_unusual_message_among_routine_ones_is_read_back_exactly(odd, tmp_path):
+def test_journal_compaction_preserves_an_unusual_message_among_heartbeats(odd, tmp_path):
     events = beats(50)
     events[20] = replace(events[20], **odd)
     written(tmp_path / "run.jsonl", events)
@@ -103,7 +103,7 @@ def with_column(place, change):
         with_column(3, lambda clocks: clocks[1:]),
     ],
 )
-def test_damaged_line_is_refused_with_its_number_and_the_events_before_it(damage, tmp_path):
+def test_corrupt_journal_line_raises_an_error_with_its_number_and_the_preceding_events(damage, tmp_path):
     path, first = tmp_path / "run.jsonl", ClockSet(role="server", name="s1", seconds=1.0)
     packed = written(path, [first, *beats(50)])[1]["packed"]
     path.write_bytes(path.read_bytes().replace(packed.encode(), base64.b64encode(damage(base64.b64decode(packed)))))

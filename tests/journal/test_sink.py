@@ -57,5 +57,5 @@ def test_list_of_events_is_returned_as_a_copy():
     assert ring.events() == []
 
 
-def test_sink_that_records_nothing_accepts_events():
+def test_null_event_sink_accepts_events_without_error():
     nowhere(event(1))

@@ -20,7 +20,7 @@ from coreto.journal.file import JournalError, open_journal, read_journal
 from tests.journal.examples import JOURNAL, PICTURES, as_if_large
 
 
-def test_stored_events_behave_like_a_list(monkeypatch):
+def test_disk_backed_journal_events_behave_like_a_list(monkeypatch):
     as_if_large(monkeypatch)
     whole, stored = read_journal(JOURNAL)[1], open_journal(JOURNAL)[1]
     assert isinstance(stored, StoredEvents)
@@ -32,7 +32,7 @@ def test_stored_events_behave_like_a_list(monkeypatch):
     assert len(events_for_diagram(stored, since, since)) < len(whole) / 4
 
 
-def test_slice_stays_readable_after_the_full_collection_is_deleted(monkeypatch):
+def test_slice_of_a_disk_backed_journal_outlives_the_original_object(monkeypatch):
     as_if_large(monkeypatch)
     part = between(open_journal(JOURNAL)[1], 0, math.inf)
     gc.collect()
@@ -47,7 +47,7 @@ def test_slice_stays_readable_after_the_full_collection_is_deleted(monkeypatch):
         "diagram --by-the-book", "plot --json", "plot --json --last 200", "export page", "export shiviz",
     ],
 )  # fmt: skip
-def test_commands_print_the_same_for_a_large_journal(name, words, monkeypatch, capsys):
+def test_commands_print_the_same_for_disk_backed_and_in_memory_journals(name, words, monkeypatch, capsys):
     def printed():
         assert main([*words.split(), str(PICTURES / f"{name}.jsonl")]) == 0
         return capsys.readouterr().out.splitlines()

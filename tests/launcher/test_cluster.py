@@ -114,7 +114,7 @@ def test_cluster_without_a_data_folder_leaves_no_files():
     assert not folder.exists()
 
 
-def test_number_of_servers_is_taken_from_an_existing_folder_and_reported(tmp_path):
+def test_existing_data_folder_overrides_the_requested_server_count_with_a_notice(tmp_path):
     with running(plan("inproc", data=tmp_path / "data")):
         pass
     said: list[str] = []
@@ -191,7 +191,7 @@ def test_crashed_server_is_restarted_and_reported(monkeypatch, name):
 
 
 @pytest.mark.expects_crash("RuntimeError")
-def test_failed_restart_of_the_journals_port_is_repeated(monkeypatch):
+def test_reopening_the_journal_port_is_retried_after_a_failure(monkeypatch):
     base = free_base_port()
     open_port = JoinedServers.open
     attempts = []
@@ -238,7 +238,7 @@ def wait_for_round(events, after):
     wait_until(lambda: any(isinstance(event, ClockRound) for event in events[after:]), "the rounds go on")
 
 
-def test_clocks_that_jump_together_are_not_corrected_by_continuous_rounds():
+def test_clock_sync_makes_no_correction_when_all_clocks_jump_together():
     always = msgspec.structs.replace(DEFAULTS, sync_idle=0.001)
     events = []
     with running(msgspec.structs.replace(plan("inproc"), settings=always, sink=events.append)) as cluster:

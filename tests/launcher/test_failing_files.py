@@ -107,7 +107,7 @@ def has_replaced_itself(server):
 
 
 @pytest.mark.nightly("waits for a new replica in each round; the next test fails each operation")
-def test_blanking_a_disk_handles_file_failures(context, disk):
+def test_cluster_survives_file_errors_while_wiping_a_servers_disk(context, disk):
     """Each round waits for a new replica, so only every sixth operation fails here. The next test has all of them."""
     with running(plan()) as cluster:
         for number in itertools.count(1, 6):
@@ -138,7 +138,7 @@ def test_only_copy_of_a_message_survives_any_failure_while_blanking_a_disk(disk,
 
 
 @pytest.mark.nightly("starts a cluster for each operation on a file; CI fails those of other commands")
-def test_invitation_handles_file_failures(context, disk, monkeypatch):
+def test_cluster_survives_file_errors_while_enabling_network_access(context, disk, monkeypatch):
     monkeypatch.setattr("coreto.launcher.lab.own_network.OwnNetwork.host", "127.0.0.1")
     for number in itertools.count(1):
         said = []

@@ -79,7 +79,7 @@ def test_address_is_found_after_a_start_without_a_network(tmp_path, monkeypatch)
     assert machine.poll() == []
 
 
-def test_unreachable_old_address_gives_a_warning(tmp_path, monkeypatch):
+def test_address_change_warns_if_the_cluster_still_listens_on_the_old_address(tmp_path, monkeypatch):
     machine = Machine(tmp_path, monkeypatch, follows=False)
     machine.hosts = {CAFE}
     (event,) = machine.poll()

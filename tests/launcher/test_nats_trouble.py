@@ -52,7 +52,7 @@ def nats(tmp_path):
 
 
 @with_nats
-def test_outdated_stream_blocks_writes_until_the_current_one_returns(nats, data):
+def test_nats_stream_rolled_back_to_an_old_copy_is_reported_and_no_message_is_lost(nats, data):
     with chat(data, nats.url) as one:
         one.write("old")
         one.control.ask(Kill("s3"))
@@ -74,7 +74,7 @@ def test_outdated_stream_blocks_writes_until_the_current_one_returns(nats, data)
 
 @further_trouble
 @with_nats
-def test_cluster_refuses_an_outdated_stream_and_recovers_from_server_files(nats, data, run_cli):
+def test_cluster_refuses_an_outdated_nats_stream_and_recovers_from_server_files(nats, data, run_cli):
     with chat(data, nats.url) as one:
         one.write("old")
         one.control.ask(Kill("s3"))
@@ -98,7 +98,7 @@ def _has_stored(one, name, text):
 
 @further_trouble
 @with_nats
-def test_deleted_stream_is_reported_and_not_recreated(nats, data, run_cli):
+def test_deleted_nats_stream_is_reported_and_not_recreated(nats, data, run_cli):
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
         nats.operate(lambda jetstream, config: jetstream.delete_stream(config.name))
@@ -110,7 +110,7 @@ def test_deleted_stream_is_reported_and_not_recreated(nats, data, run_cli):
 
 
 @with_nats
-def test_server_missing_a_removed_message_halts_while_the_others_continue(nats, data, run_cli):
+def test_only_the_server_that_needs_an_entry_deleted_from_nats_halts(nats, data, run_cli):
     with chat(data, nats.url) as one:
         one.write("first")
         with pytest.raises(Exception, match="not permitted"):
@@ -131,7 +131,7 @@ def test_server_missing_a_removed_message_halts_while_the_others_continue(nats, 
 
 
 @with_nats
-def test_clean_shutdown_writes_stream_only_entries_to_disk(nats, data):
+def test_clean_shutdown_saves_the_latest_nats_log_entries_to_disk(nats, data):
     with chat(data, nats.url, servers=1) as one:
         one.write("last words")
     assert _has_stored(one, "s1", b"last words")
@@ -149,7 +149,7 @@ def test_messages_are_recovered_after_another_program_has_written_to_the_stream(
 
 
 @with_nats
-def test_commands_that_need_the_log_on_disk_suggest_a_safe_migration(nats, data, run_cli, tmp_path, monkeypatch):
+def test_backup_erase_and_recover_suggest_moving_the_log_from_nats_to_disk(nats, data, run_cli, tmp_path, monkeypatch):
     monkeypatch.setattr("sys.stdin", io.StringIO())  # `recover` asks for a confirmation
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
@@ -163,7 +163,7 @@ def test_commands_that_need_the_log_on_disk_suggest_a_safe_migration(nats, data,
 
 @further_trouble
 @with_nats
-def test_suggested_migration_moves_the_log_from_external_nats_to_ours(nats, data, run_cli):
+def test_suggested_commands_move_the_log_from_external_to_managed_nats(nats, data, run_cli):
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
     to_disk, to_stream = advised(refusal(data, *OWN, servers=1), "To move it here", FOLDER=data)
@@ -173,7 +173,7 @@ def test_suggested_migration_moves_the_log_from_external_nats_to_ours(nats, data
 
 
 @with_nats
-def test_nats_error_is_quoted_and_writes_resume_when_the_limit_is_raised(nats, data):
+def test_nats_size_limit_error_is_reported_and_writes_resume_once_the_limit_is_raised(nats, data):
     with chat(data, nats.url, servers=1) as one:
         one.write("short")
         nats.operate(lambda jetstream, config: jetstream.update_stream(config, max_msg_size=1000))
@@ -186,7 +186,7 @@ def test_nats_error_is_quoted_and_writes_resume_when_the_limit_is_raised(nats, d
 
 
 @with_nats
-def test_wrong_log_flag_changes_nothing_and_a_new_address_of_the_same_stream_is_adopted(nats, data, tmp_path):
+def test_cluster_refuses_the_wrong_nats_stream_but_accepts_its_own_at_a_new_address(nats, data, tmp_path):
     with chat(data, nats.url, servers=1) as one:
         one.write("one")
     assert f"is in NATS at {nats.url}: leave out --log" in refusal(data, *OWN, servers=1)
@@ -211,7 +211,7 @@ def test_cluster_whose_nats_is_gone_for_good_can_be_recovered(tmp_path, data, ru
 
 
 @with_nats
-def test_failed_first_start_can_be_repeated(nats, data):
+def test_first_start_can_be_retried_after_failing_to_reach_nats(nats, data):
     said = refusal(data, f"nats://ana:secret@127.0.0.1:{free_port()}", servers=1)
     assert "cannot be reached" in said
     assert "secret" not in said
@@ -229,7 +229,7 @@ def described(tmp_path, url, said=None):
 
 @with_nats
 @pytest.mark.parametrize(("password", "written"), [("p@ss/1,", "p@ss/1,"), ("p@ss/1", "p%40ss%2F1"), ("5%41", "5%41")])
-def test_password_may_be_written_raw_or_encoded(tmp_path, password, written):
+def test_nats_url_password_may_be_raw_or_percent_encoded(tmp_path, password, written):
     with Nats(tmp_path, f'authorization {{ user: u, password: "{password}" }}', f"u:{written}") as nats:
         described(tmp_path, *read_addresses(nats.url))
         with pytest.raises(NoStreamError, match=r"refuses the login \(Authorization Violation\)"):
@@ -237,7 +237,7 @@ def test_password_may_be_written_raw_or_encoded(tmp_path, password, written):
 
 
 @with_nats
-def test_account_that_requires_a_stream_size_gets_one_with_a_notice(tmp_path):
+def test_stream_gets_a_size_limit_if_the_nats_account_requires_one(tmp_path):
     account = (
         "accounts { A { jetstream { max_bytes_required: true, max_file: 100M }, users: [{user: u, password: p}] } }"
     )
@@ -262,7 +262,7 @@ def test_tls_address_never_falls_back_to_plain_text(nats, tmp_path):
         described(tmp_path, nats.url.replace("nats:", "tls:"))
 
 
-def test_client_that_may_fall_back_to_plain_text_is_refused_for_tls(monkeypatch):
+def test_tls_url_is_refused_if_the_nats_library_could_fall_back_to_plain_text(monkeypatch):
     monkeypatch.setattr("nats.aio.client.__version__", "2.9.0")
     check_client(["nats://a"])
     with pytest.raises(NatsError, match=r"without encryption.*nats-py"):
@@ -346,7 +346,7 @@ def test_pause_of_nats_is_confirmed_only_when_the_system_has_stopped_it(tmp_path
 
 
 @with_nats
-def test_next_start_kills_orphans_and_keeps_the_password(tmp_path):
+def test_startup_kills_orphaned_nats_servers_and_reuses_their_password(tmp_path):
     folder, base = tmp_path / "João" / "stream", free_base_port()
     first, second = own(folder, base), own(folder, base)
     try:
@@ -392,7 +392,7 @@ def test_invalid_address_list_is_refused(text):
         read_addresses(text)
 
 
-def test_problem_is_reported_only_if_it_lasts():
+def test_nats_problem_is_reported_only_if_it_persists():
     troubles, older = ProblemFilter(), Sentence("stream_older")
     changes = [troubles.update(found, now) for now, found in enumerate([older, None, older, older, older, older, None])]
     assert changes == [False, False, False, False, True, False, True]

@@ -66,7 +66,7 @@ def test_key_on_a_disk_without_permissions_keeps_working_with_a_warning(tmp_path
     assert next(check_folder(tmp_path)).level != "ok"
 
 
-def test_share_that_cannot_sync_a_folder_can_still_be_written(tmp_path, monkeypatch):
+def test_file_can_be_written_on_a_filesystem_without_directory_fsync(tmp_path, monkeypatch):
     def fsync(handle):
         if stat.S_ISDIR(os.fstat(handle).st_mode):
             raise OSError(errno.EINVAL, "invalid")
@@ -76,7 +76,7 @@ def test_share_that_cannot_sync_a_folder_can_still_be_written(tmp_path, monkeypa
     assert (tmp_path / "file").read_bytes() == b"kept"
 
 
-def test_sqlite_without_sqlite_schema_is_reported_and_not_treated_as_damage(tmp_path, monkeypatch):
+def test_outdated_sqlite_gives_a_version_error_instead_of_a_corruption_error(tmp_path, monkeypatch):
     monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 31, 1))
     assert "SQLite 3.33" in next(check_versions()).advice
     with pytest.raises(StoreError, match=r"needs 3\.33"):
@@ -96,7 +96,7 @@ def test_process_session_is_found_although_macos_ps_omits_it(monkeypatch):
 
 
 @pytest.mark.parametrize("grows", [False, True])
-def test_journal_beyond_the_limit_is_refused(tmp_path, monkeypatch, grows):
+def test_journal_file_over_the_size_limit_is_refused(tmp_path, monkeypatch, grows):
     path = tmp_path / "run.jsonl"
     path.write_bytes(b'{"journal":"coreto","version":1,"program":"1","command":"up","started":1}' + b"\n" * 200)
     assert journal_file.read_journal(path)[1] == []

@@ -40,13 +40,13 @@ def test_three_servers_are_not_wiped_when_two_of_five_voters_are_left(data):
         refuse_too_few(offline, ["s1", "s2", "s3"])
 
 
-def test_server_whose_folder_is_lost_does_not_count_as_left(data):
+def test_server_with_a_missing_folder_does_not_count_as_a_surviving_voter(data):
     shutil.rmtree(data / "servers" / "s3")
     with OfflineFolder(data) as offline, pytest.raises(FolderError, match="only 2 of 5"):
         refuse_too_few(offline, ["s1", "s2"])
 
 
-def test_folder_is_refused_while_one_of_its_servers_runs_as_its_own_program(data):
+def test_offline_commands_refuse_a_data_folder_used_by_a_standalone_server(data):
     lock = FolderLock(data / "servers" / "s2" / SERVER_LOCK)
     assert lock.take()
     with pytest.raises(FolderError, match="running"), OfflineFolder(data):
@@ -74,7 +74,7 @@ def test_damaged_servers_are_reported_as_lost(data, tmp_path):
         back_up(data, tmp_path / "backup", lambda share: None)
 
 
-def test_servers_are_found_although_a_reference_has_run_in_their_folder(data, tmp_path):
+def test_backup_finds_all_servers_despite_a_leftover_reference_lock_file(data, tmp_path):
     (data / REFERENCE_LOCK).touch()
     manifest, _problems = back_up(data, tmp_path / "backup", lambda share: None)
     assert len(manifest.servers) == 3

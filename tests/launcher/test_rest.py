@@ -78,7 +78,7 @@ def recorded_heartbeats(cluster):
 
 
 @pytest.mark.parametrize("reason", ["fault", "look at the messages", "page"])
-def test_heartbeats_are_recorded_only_after_a_triggering_event(reason):
+def test_heartbeats_are_recorded_only_after_a_fault_or_on_request(reason):
     with running(replace(plan(), detailed=True, heartbeats=False)) as cluster:
         control = ControlClient(cluster.folder.control)
         with PlainClient(cluster.context, cluster.broker) as client:

@@ -18,7 +18,7 @@ def life():
     return ServerMessages("s4", [5604, 6604])
 
 
-def test_learner_reports_that_it_can_be_closed_without_stopping_the_cluster(life):
+def test_learner_announces_its_role_and_its_coordinator(life):
     learner, follows = life.on_status(status(), 0.0)
     assert "learner" in learner
     assert "s3" in follows
@@ -48,7 +48,7 @@ def test_short_election_is_not_reported_as_a_problem(life):
     assert life.on_status(status(coordinator="", quorum=False), 1.0 + FIRST_REMINDER_SECONDS / 2) == []
 
 
-def test_cut_off_server_reports_the_duration_and_the_ports_to_check(life):
+def test_isolated_server_reports_the_outage_duration_and_which_ports_to_check(life):
     life.on_status(status(), 0.0)
     silent = status(coordinator="", quorum=False)
     told = [sentence for second in range(2 * MINUTE) for sentence in life.on_status(silent, float(second))]
@@ -88,7 +88,7 @@ def test_server_cut_off_by_an_experiment_does_not_suggest_checking_the_firewall(
     assert "firewall" not in told
 
 
-def test_new_server_without_a_coordinator_suggests_status_and_omits_former_voters(life):
+def test_new_server_without_a_coordinator_suggests_the_status_command(life):
     blank = status(quorum=False) | {"role": "learner", "last": 0}
     life.on_status(blank, 0.0)
     (told,) = life.on_status(blank, FIRST_REMINDER_SECONDS)

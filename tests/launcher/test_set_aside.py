@@ -32,7 +32,7 @@ def store_voters(folder, config):
 
 
 @pytest.mark.parametrize(("has_its_vote_back", "kept_numbers"), [(True, [2]), (False, [1, 2])])
-def test_earlier_copy_is_deleted_only_after_the_new_replica_has_become_a_voter(folder, has_its_vote_back, kept_numbers):
+def test_copy_of_a_wiped_disk_is_kept_until_the_new_replica_becomes_a_voter(folder, has_its_vote_back, kept_numbers):
     with opened(folder.server("s1")) as store:
         former = store.bootstrap_record()
     blank_disk(folder, "s1")
@@ -50,7 +50,7 @@ def test_damaged_file_is_set_aside_as_it_is(folder):
     assert [file.name for file in folder.server("s1").iterdir()] == ["server.1.db"], "nothing shows that it is ours"
 
 
-def test_confirmed_reset_also_deletes_the_copies(folder):
+def test_confirmed_reset_also_deletes_saved_copies_of_wiped_disks(folder):
     blank_disk(folder, "s1")
     with OfflineFolder(folder.path) as offline:
         reset(offline, [], keeps_last_copy=False)
@@ -65,7 +65,7 @@ def test_database_of_another_program_is_not_reset(tmp_path):
     assert (tmp_path / FILE_NAME).exists()
 
 
-def test_copy_is_suggested_only_while_it_has_more_data_than_the_servers(folder):
+def test_restoring_an_old_copy_is_suggested_only_if_it_has_more_data_than_the_servers(folder):
     with opened(folder.server("s1")) as store:
         former = store.bootstrap_record()
     blank_disk(folder, "s1")

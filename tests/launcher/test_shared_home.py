@@ -41,7 +41,7 @@ def test_server_on_a_folder_that_another_machine_uses_names_that_machine(tmp_pat
     assert "on the machine lab-07" in refused.stderr
 
 
-def test_name_that_a_killed_program_left_behind_is_ignored(tmp_path):
+def test_stale_machine_name_in_a_lock_file_does_not_block_the_data_folder(tmp_path):
     (tmp_path / "lock.machine").write_text("lab-07")
     folder = DataFolder(tmp_path)
     assert folder.in_use_elsewhere() == ""

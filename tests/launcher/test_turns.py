@@ -86,7 +86,7 @@ def test_other_servers_go_on_without_an_election_while_one_is_slow(monkeypatch, 
                 assert (reply["server"], reply["epoch"]) == ("s3", epoch)
 
 
-def test_server_yields_its_turn_during_a_sync_or_a_slow_disk(monkeypatch):
+def test_server_releases_the_turn_lock_while_waiting_for_the_disk(monkeypatch):
     held = {}
 
     def note(place):

@@ -35,7 +35,7 @@ def test_uri_for_sqlite_has_no_host(usual, uri):
     assert sqlite_uri(usual) == uri
 
 
-def test_typed_lines_that_cannot_be_saved_get_one_warning(tmp_path):
+def test_unwritable_history_file_causes_only_one_warning(tmp_path):
     (tmp_path / "history").mkdir()
     warnings = []
     history = typed_history(tmp_path / "history", warnings.append)
@@ -44,7 +44,7 @@ def test_typed_lines_that_cannot_be_saved_get_one_warning(tmp_path):
     assert (len(warnings), history.get_strings()) == (1, ["um", "dois"])
 
 
-def test_warning_about_a_full_disk_has_the_current_figure():
+def test_disk_full_warning_shows_the_latest_free_space():
     free = [0, 35 * 2**20]
     around = HostMonitor("cluster", Path(), "127.0.0.1", follows=False, find_free=lambda _: free.pop())
     for now in (1.0, 3.0):

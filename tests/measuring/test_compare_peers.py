@@ -40,7 +40,7 @@ def test_confidence_interval_narrows_with_more_pairs_of_runs():
     assert low < least < most < high
 
 
-def test_page_contains_the_results_of_both_systems_for_each_entrance(tmp_path):
+def test_benchmark_report_compares_both_systems_directly_and_through_the_broker(tmp_path):
     ours, other = (System(name, f"promised by {name}", lambda: "1.2.3", None) for name in ("we", "etcd"))
     figures = compare.Figures(list)
     figures["we", DIRECT, "1 × 1"], figures["etcd", DIRECT, "1 × 1"] = zip(
@@ -56,7 +56,7 @@ def test_page_contains_the_results_of_both_systems_for_each_entrance(tmp_path):
     assert "7 stored of 8" in page
 
 
-def test_every_system_gets_the_same_bursts_in_the_same_order():
+def test_benchmark_gives_every_system_the_same_workloads_in_the_same_order():
     jobs = {"a": [], "b": [], "c": []}
 
     def system(name):
@@ -72,7 +72,7 @@ def test_burst_rate_is_measured_from_first_request_to_last_reply():
     assert burst_figures([12.0, 11.0, 14.0], [1.0, 1.0, 0.5])["rate"] == 3 / 4
 
 
-def test_burst_is_void_unless_all_messages_are_acknowledged_and_stored():
+def test_benchmark_sample_is_invalid_unless_all_messages_are_acknowledged_and_stored():
     times = Times(Task("0", 1, 1, 10, messages=4))
     assert len({*times.texts(3), *times.texts(3)}) == 4
     times.acknowledged(time.monotonic() - 1, 3)
@@ -80,7 +80,7 @@ def test_burst_is_void_unless_all_messages_are_acknowledged_and_stored():
     assert times.sample(stored=2).void == "2 stored of 3 acknowledged"
 
 
-def test_reply_of_nats_that_arrives_in_pieces_is_read_once():
+def test_fragmented_nats_reply_is_parsed_exactly_once():
     reply = b'MSG inbox0.7 1 9\r\n{"seq":3}\r\n'
     replies = []
     with (

@@ -10,7 +10,7 @@ OPTIONS = argparse.Namespace(curves="users", messages=100, repetitions=3, most=1
 CURVE = {1: [Point(100.0, 50.0), Point(300.0, 30.0), Point(200.0, 40.0)], 1000: [Point(100.0, 80.0)]}
 
 
-def test_page_compares_each_median_with_that_of_the_smallest_cluster(tmp_path):
+def test_scaling_report_compares_each_median_with_the_smallest_cluster(tmp_path):
     page = _page({"users": CURVE}, OPTIONS, MachineWatch(tmp_path))
     assert "| 1 | 200 | 40 | 1.00 |" in page
     assert "| 1,000 | 100 | 80 | 2.00 |" in page
@@ -23,11 +23,11 @@ def test_plot_shows_the_measured_points():
     }
 
 
-def test_curve_ends_at_the_given_limit():
+def test_scaling_benchmark_skips_sizes_above_the_given_limit():
     assert _until((1, 10, 5_000), OPTIONS) == [1, 10]
 
 
-def test_filling_a_cluster_again_continues_the_numbering_of_user_names():
+def test_benchmark_user_names_are_numbered_from_the_given_offset():
     body = _named("login", "user", 10)
     assert b"growth-11" in body(1)
     assert b"growth-20" in body(10)

@@ -48,7 +48,7 @@ def test_only_the_creator_and_the_teacher_can_change_a_channel(log, asked, rule,
     )
 
 
-def test_old_command_makes_its_sender_the_owner_of_an_unowned_channel(log):
+def test_legacy_topic_command_makes_its_sender_the_owner_of_an_unowned_channel(log):
     change(log, "bia", "geral", "topic", "x", keeps_creator=False)
     assert log.rows("channels")["geral",] == ("bia", "x", "geral")
 

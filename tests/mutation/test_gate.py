@@ -80,11 +80,11 @@ def test_request_without_a_host_or_an_origin_is_refused():
         ("null", 403),
     ],
 )
-def test_only_our_own_page_may_post(origin, status):
+def test_post_request_is_accepted_only_from_the_same_origin(origin, status):
     assert guarded(request("POST", Host="localhost:9", Origin=origin)).status == status
 
 
-def test_form_is_refused_even_from_our_own_page():
+def test_non_json_post_is_refused_even_from_the_same_origin():
     assert guarded(request("POST", content_type="text/plain", Host=PLACE, Origin=f"http://{PLACE}")).status == 403
 
 
@@ -101,7 +101,7 @@ def test_refusal_names_the_flag_that_would_allow_the_request(asked, name):
     assert guarded(asked).text.endswith(f"--page-host {name}.\n")
 
 
-def test_only_an_unexpected_error_of_a_route_is_reported():
+def test_route_handler_errors_are_logged_only_if_unexpected():
     reported, error = [], KeyError()
     assert guarded(request(Host=PLACE), StatusError(404), reported).status == 404
     assert guarded(request(Host=PLACE), error, reported).status == 500
@@ -122,7 +122,7 @@ def test_only_an_unexpected_error_of_a_route_is_reported():
         ("wrong", HERE, [403, 403, 403]),
     ],
 )
-def test_key_grants_routes_up_to_its_level_and_teacher_rights_only_locally(key, remote, rights):
+def test_access_key_unlocks_routes_up_to_its_level_but_teacher_routes_only_locally(key, remote, rights):
     answers = [admitted(request(remote=remote, **{KEY_HEADER: key}), least) for least in ACCESS_LEVELS]
     assert [getattr(answer, "access_level", answer) for answer in answers] == rights
 
@@ -132,7 +132,7 @@ def test_request_without_a_key_reaches_only_the_open_routes():
     assert admitted(request(remote=None), None) == RouteCall("chat", "", {"a": "query", "b": "path"}, b"", "")
 
 
-def test_open_route_ignores_the_teachers_key_and_receives_the_post_body():
+def test_public_route_ignores_the_teachers_key_and_receives_the_post_body():
     asked = request("POST", **{KEY_HEADER: "teach", TAB_HEADER: "tab"})
     assert admitted(asked, None) == RouteCall("chat", HERE, {"a": "query", "b": "path"}, b"body", "tab")
 
@@ -144,7 +144,7 @@ def test_body_that_does_not_arrive_in_time_is_refused(monkeypatch):
     assert admitted(asked, None) == 400
 
 
-def test_connection_is_local_only_if_both_ends_are_known_and_have_one_address():
+def test_connection_is_local_only_if_both_ends_have_the_same_known_address():
     assert is_local(transport())
     others = [None, transport(peer=(ELSEWHERE, 8000)), transport(peer=None), transport(own=None)]
     assert not any(map(is_local, others))

@@ -30,7 +30,7 @@ def group(trouble="", is_whole=True, **results):
         *((result, Grade(0, 2, 2, ("P4",))) for result in ("no verdict", "not reached")),
     ],
 )
-def test_result_earns_loses_or_leaves_open_its_points(result, grade):
+def test_requirement_result_decides_whether_its_points_are_earned_lost_or_pending(result, grade):
     assert grade_of({"P4": result, "P5": "no verdict", "P6": "no verdict"}, {"P4": 2.0, "P5": 0.0, "P7": 1.0}) == grade
 
 
@@ -39,7 +39,7 @@ def test_points_are_rounded_to_nine_places():
     assert grade_of({"P4": "ok"}, {"P4": 1 / 3}).points == 0.333333333
 
 
-def test_decisions_override_results_in_every_report_and_outdated_ones_are_flagged():
+def test_teacher_decisions_override_checker_results_and_outdated_ones_are_flagged():
     before = group(P4="wrong", P5="ok", C1="no verdict", S1="no verdict", S2="no verdict")
     decisions = [
         Decision("g", "P4", "ok", " saw\nit ", checked="no verdict"),
@@ -57,13 +57,13 @@ def test_decisions_override_results_in_every_report_and_outdated_ones_are_flagge
     assert after.grade({"P4": 1, "P5": 2, "C1": 4, "S1": 8, "S2": 16}) == Grade(11, 27, 31, ("S2",))
 
 
-def test_group_whose_system_only_starts_has_no_grade_until_the_teacher_decides():
+def test_submission_that_only_passes_startup_checks_is_ungraded_until_the_teacher_decides():
     started = group(P1="ok", P2="ok", P4="no verdict")
     assert started.grade({"P1": 1}) is started.count("ok") is None
     assert started.decided({"P1": Decision("g", "P1", "ok")}).grade({"P1": 1}) == Grade(1, 1, 1, ())
 
 
-def test_group_without_a_system_is_judged_by_its_programs():
+def test_group_without_a_full_system_is_graded_on_its_individual_programs():
     alone = GroupResults("g", group(C1="ok").reports).decided({})
     assert (alone.system, alone.results()) == (None, {"C1": "ok"})
 
@@ -79,7 +79,7 @@ def test_group_without_a_system_is_judged_by_its_programs():
         (group(P4="ok", is_whole=False), 3),
     ],
 )
-def test_class_passes_only_if_everything_ran_and_nothing_is_broken_or_open(other, status):
+def test_grading_exits_with_zero_only_if_no_group_is_failing_or_undecided(other, status):
     assert class_status([group(P4="ok"), other]) == status
 
 

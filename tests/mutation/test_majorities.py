@@ -35,7 +35,7 @@ def change_voters(server, names):
     server.node.log.append(server.node.replica.promised, [entry(config_of(names))])
 
 
-def test_quorum_of_the_former_voters_does_not_count_for_the_new_ones():
+def test_quorum_check_is_recomputed_after_the_voter_set_changes():
     b, coordinator_state = establishing()
     later = b.time.now + 2 * TIMEOUT
     coordinator_state.on_append_accepted(ack("a", 0), later)
@@ -44,7 +44,7 @@ def test_quorum_of_the_former_voters_does_not_count_for_the_new_ones():
     assert not coordinator_state.check_quorum.has_quorum(later)
 
 
-def test_new_voters_count_no_entries_until_they_answer():
+def test_new_voters_do_not_advance_the_commit_index_before_they_acknowledge():
     b, coordinator_state = establishing()
     change_voters(b, "bde")
     coordinator_state.advance_commit_index()
@@ -57,7 +57,7 @@ def test_only_voter_is_its_own_quorum():
     assert a.node.replica.coordinator_state.check_quorum.has_quorum(a.time.now + 2 * TIMEOUT)
 
 
-def test_only_new_entries_on_a_voter_count_as_noop_progress():
+def test_new_coordinator_is_stalled_unless_a_voter_acknowledges_new_entries():
     b = server_with_log([batch_of(1, 1, [Noop(), Noop()])])
     made = become_candidate(b, "a", "c")
     b.receive(promise(b, "a"))
@@ -71,7 +71,7 @@ def test_only_new_entries_on_a_voter_count_as_noop_progress():
     assert coordinator_state.is_stalled(began + 1.6 * TIMEOUT)
 
 
-def test_slow_voters_count_for_longer_after_a_late_answer():
+def test_quorum_check_waits_longer_for_voters_after_a_late_reply():
     b, coordinator_state = establishing()
     b.node.replica._context.timeouts.on_late_reply(b.time.now, b.time.now)
     assert coordinator_state.check_quorum.recently_active(b.time.now + 1.5 * TIMEOUT) == {replica("a"), replica("c")}
@@ -87,7 +87,7 @@ def test_follower_is_sent_the_entries_right_after_those_that_it_acknowledged():
     assert [sent.prev.index for name, sent in b.take_sent(Append) if name == "a" and sent.batches] == [2]
 
 
-def test_later_promise_does_not_restart_the_copy_of_the_best_log():
+def test_late_promise_does_not_make_the_candidate_fetch_the_log_again():
     b = Server("b", "abc")
     become_candidate(b, "a", "c")
     b.receive(promise(b, "a", position(1, 3)))
@@ -96,7 +96,7 @@ def test_later_promise_does_not_restart_the_copy_of_the_best_log():
     assert not b.take_sent(Fetch)
 
 
-def test_promises_are_counted_among_the_committed_voters():
+def test_candidate_needs_promises_from_a_majority_of_the_committed_voter_set():
     b = Server("b", "abc")
     batches = (batch_of(1, 1, [Noop(), config_of("abcd")]),)
     b.receive(from_peer("a", Append(epoch=epoch(1), prev=POSITION_ZERO, batches=batches, commit=2, published=0, seq=1)))
@@ -108,7 +108,7 @@ def test_promises_are_counted_among_the_committed_voters():
     assert b.plays(Role.ESTABLISHING)
 
 
-def test_new_voters_that_were_sent_nothing_confirm_no_read():
+def test_newly_added_voters_do_not_count_towards_a_read_quorum_before_replying():
     b, coordinator_state = establishing()
     change_voters(b, "abcde")
     reply = from_peer("a", AppendRejected(epoch=coordinator_state.epoch, hint=0, seq=1))

@@ -16,7 +16,7 @@ def classroom():
     return ModeratedChat()
 
 
-def test_user_is_hidden_up_to_and_including_the_stored_index():
+def test_hiding_a_user_hides_only_their_messages_up_to_that_log_index():
     decisions = {("hidden_until", "ana"): (7,)}
     assert [moderation.is_hidden(decisions, index, "ana") for index in (7, 8)] == [True, False]
     assert not moderation.is_hidden(decisions, 1, "bia")
@@ -26,7 +26,7 @@ def test_erased_text_is_shown_as_a_note(classroom):
     assert moderation.visible_text(classroom.node.chat.tables, 1, "ana", ERASED + "1", Catalogue("en")) == "(erased)"
 
 
-def test_new_class_has_no_limits(classroom):
+def test_new_classroom_has_no_moderation_restrictions(classroom):
     assert classroom.ask(request("status"))["moderation"] == {"closed": False, "slow": 0, "muted": {}}
 
 
@@ -36,14 +36,14 @@ def test_refusal_in_slow_mode_names_the_delay(classroom):
     assert classroom.ask(request("publish", user="ana", **GREETING), source=ANAS_MACHINE)["fields"] == {"seconds": "10"}
 
 
-def test_no_writer_is_forgotten_while_there_is_room(classroom, monkeypatch):
+def test_slow_mode_tracks_every_writer_until_its_table_is_full(classroom, monkeypatch):
     monkeypatch.setattr(moderation, "WRITERS_MAX", 2)
     classroom.decide("slow", number=10)
     assert [classroom.write(user) for user in ("ana", "bia", "ana")] == ["", "", "slow_mode"]
 
 
 @pytest.mark.parametrize(("hides_newcomers", "index", "listed_until"), [(False, 9, 0), (True, 2, 2)])
-def test_close_command_in_an_old_log_closes_the_class_without_hiding_newcomers(
+def test_legacy_close_command_closes_the_classroom_without_hiding_new_users(
     classroom, hides_newcomers, index, listed_until
 ):
     tables = classroom.node.chat.tables

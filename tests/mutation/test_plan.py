@@ -3,7 +3,7 @@
 from tests.tools.compose.planning import bind, planned, written
 
 
-def test_mount_is_pinned_also_after_a_read_only_mount_and_a_volume(tmp_path):
+def test_nested_bind_mount_is_added_even_after_read_only_and_named_volume_mounts(tmp_path):
     folder = tmp_path.resolve()
     volume = {"type": "volume", "source": "v", "target": "/v"}
     first = {"volumes": [bind(folder, "/read", read_only=True), volume, bind(folder, "/app")]}
@@ -12,7 +12,7 @@ def test_mount_is_pinned_also_after_a_read_only_mount_and_a_volume(tmp_path):
     assert mounts["volumes"][1] == volume
 
 
-def test_container_without_a_network_gets_none(tmp_path):
+def test_container_with_network_mode_none_is_not_attached_to_any_network(tmp_path):
     service = written(planned(tmp_path, a={"network_mode": "none"}))["services"]["a"]
     assert service["network_mode"] == "none"
     assert "networks" not in service
@@ -22,7 +22,7 @@ def test_smallest_memory_limit_is_enforced(tmp_path):
     assert written(planned(tmp_path, a={"mem_limit": "1"}))["services"]["a"]["mem_limit"] == 1
 
 
-def test_empty_config_stays_a_string(tmp_path):
+def test_empty_compose_config_is_written_with_an_empty_content_string(tmp_path):
     assert written(planned(tmp_path, top={"configs": {"c": {}}}, a={}))["configs"] == {"c": {"content": ""}}
 
 

@@ -23,7 +23,7 @@ def test_rate_of_one_request_per_second_is_enforced():
     assert sum(limit.take_token(b"ana", 0.0) for _ in range(100)) == BURST
 
 
-def test_each_machine_may_write_one_whole_burst():
+def test_rate_limiter_gives_each_machine_its_own_burst_allowance():
     limit = RateLimit(8.0)
     assert writes(limit, 0.0) == writes(limit, 0.0, OTHER) == MACHINE_BURST
 
@@ -34,7 +34,7 @@ def test_machine_regains_its_share_of_writes_each_second():
     assert writes(limit, 1.0) == 8 * MACHINE_SHARE
 
 
-def test_refused_connection_may_use_only_half_of_its_machines_burst():
+def test_throttled_connection_may_use_only_half_of_its_machines_burst_allowance():
     limit = RateLimit(8.0)
     limit.delay_refusal(b"flood", "", 0.0)
     writes(limit, 1.0, count=int(MACHINE_BURST / 2))
@@ -42,20 +42,20 @@ def test_refused_connection_may_use_only_half_of_its_machines_burst():
     assert limit.take_token(b"ana", 1.0, HOME)
 
 
-def test_connection_stops_counting_as_a_flood_some_seconds_after_its_last_refusal():
+def test_flood_penalty_expires_a_few_seconds_after_the_last_refusal():
     limit = RateLimit(8.0)
     limit.delay_refusal(b"flood", "", 0.0)
     writes(limit, REFUSAL_DELAY_MIN + FLOOD_SECONDS, count=int(MACHINE_BURST) - 1)
     assert limit.take_token(b"flood", REFUSAL_DELAY_MIN + FLOOD_SECONDS, HOME)
 
 
-def test_single_refusal_has_a_deadline():
+def test_rate_limiter_schedules_a_single_refusal_after_the_minimum_delay():
     limit = RateLimit(8.0)
     limit.delay_refusal(b"ana", "", 0.0)
     assert limit.deadline() == REFUSAL_DELAY_MIN
 
 
-def test_no_client_is_forgotten_while_there_is_room(monkeypatch):
+def test_rate_limiter_tracks_every_client_until_its_table_is_full(monkeypatch):
     monkeypatch.setattr(rate_limit, "CLIENTS_MAX", 2)
     limit = RateLimit(8.0)
     while limit.take_token(b"ana", 0.0):

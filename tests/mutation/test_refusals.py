@@ -5,7 +5,7 @@ import pytest
 from coreto.tools.compose.safety_checks import RefusedError, check_settings
 
 
-def test_harmless_part_does_not_clear_the_refusal_of_an_earlier_one(tmp_path):
+def test_every_forbidden_compose_setting_is_reported_even_if_valid_ones_follow(tmp_path):
     folder = tmp_path.resolve() / "projects/group"
     far = tmp_path.resolve() / "far"
     model = {

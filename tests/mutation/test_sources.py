@@ -54,7 +54,7 @@ def sources(senders, *, owner=OWNER, bound="tcp://0.0.0.0:1", rate=0.0):
     ],
     ids=["teacher", "page", "elsewhere", "page elsewhere", "no owner", "another secret", "no proof"],
 )
-def test_proof_counts_only_with_the_owners_secret_and_on_this_computer(name, sender, owner, source):
+def test_client_is_the_teacher_only_if_it_is_local_and_proves_the_owner_secret(name, sender, owner, source):
     assert sources({name: sender}, owner=owner).of(name) == source
 
 
@@ -66,7 +66,7 @@ def test_shared_loopback_address_does_not_identify_a_computer(bound, rate, sourc
     assert sources({b"plain": "127.0.0.1"}, bound=bound, rate=rate).of(b"plain") == source
 
 
-def test_number_of_remembered_proofs_is_limited(monkeypatch):
+def test_cache_of_verified_routing_ids_is_bounded(monkeypatch):
     monkeypatch.setattr(sources_module, "VERIFIED_IDS_MAX", 2)
     senders = {OWNER.new_routing_id(): HERE for _ in range(3)}
     first, second, third = senders
@@ -117,7 +117,7 @@ def test_anyone_can_change_members_only_on_a_port_without_a_key(route, service, 
 
 
 @pytest.mark.parametrize(("connection", "admitted"), [(b"ana", BURST), (b"", BURST + 1)])
-def test_clients_are_limited_and_servers_are_not(connection, admitted):
+def test_rate_limit_applies_to_clients_but_not_to_servers(connection, admitted):
     entrance = Entrance()
     for _ in range(int(BURST) + 1):
         entrance.ask((connection, "", True))
@@ -127,7 +127,7 @@ def test_clients_are_limited_and_servers_are_not(connection, admitted):
 @pytest.mark.parametrize(
     ("source", "service", "refused"), [(HERE, "login", 1), (HERE, "users", 0), (TEACHER, "login", 0), ("", "login", 0)]
 )
-def test_writes_of_one_computer_are_limited_together_except_the_teachers(source, service, refused):
+def test_connections_from_one_machine_share_a_write_limit_but_the_teacher_is_exempt(source, service, refused):
     entrance, count = Entrance(), int(MACHINE_BURST) + 1
     for number in range(count):
         entrance.ask((str(number).encode(), source, False), service)
@@ -167,7 +167,7 @@ def test_client_over_the_limit_is_refused_after_a_delay():
         ("ipc://broker", "ipc://s1", True, True),
     ],
 )
-def test_proof_is_never_sent_to_another_computer(monkeypatch, broker, address, with_proof, without):
+def test_proof_of_the_owner_secret_is_never_sent_to_a_remote_machine(monkeypatch, broker, address, with_proof, without):
     monkeypatch.setattr(socket, "gethostname", lambda: "this-computer")
 
     def may_enter(name):
@@ -182,7 +182,7 @@ def test_proof_is_never_sent_to_another_computer(monkeypatch, broker, address, w
 
 
 @pytest.mark.parametrize(("rate", "admitted"), [(1.0, 0), (0.0, 3 * BURST)])
-def test_new_rate_applies_immediately_and_an_unchanged_rate_does_not_refill(rate, admitted):
+def test_new_rate_limit_applies_immediately_but_setting_the_same_one_adds_no_tokens(rate, admitted):
     entrance = Entrance()
     entrance.clients.set_rate_limit(2.0)
     entrance.clients.set_rate_limit(1.0)

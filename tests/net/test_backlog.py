@@ -59,7 +59,9 @@ def test_process_survives_a_client_that_floods_a_paused_role_and_leaves():
         ("BYTES_MAX", 100 * (2 * backlog.FRAME_OVERHEAD + 8), [*range(100)]),
     ],
 )
-def test_oldest_messages_arrive_after_the_pause_with_their_sender(context, launch, monkeypatch, limit, value, kept):
+def test_full_backlog_keeps_the_oldest_messages_and_delivers_them_on_resume(
+    context, launch, monkeypatch, limit, value, kept
+):
     read, read_one = [], backlog.Backlog.read_one
     monkeypatch.setattr(backlog.Backlog, "read_one", lambda self: read.append(read_one(self)))
     monkeypatch.setattr(backlog, limit, value)
@@ -77,7 +79,7 @@ def test_oldest_messages_arrive_after_the_pause_with_their_sender(context, launc
     assert worker.heard == [("127.0.0.1", number) for number in (*kept, 999)]
 
 
-def test_connection_with_a_complete_backlogged_message_is_not_suspected(context):
+def test_connection_with_a_complete_message_in_the_backlog_is_not_suspected_of_flooding(context):
     with context.socket(zmq.PULL) as socket, context.socket(zmq.PUSH) as client:
         client.connect(f"tcp://127.0.0.1:{socket.bind_to_random_port('tcp://127.0.0.1')}")
         client.send(b"first")
@@ -134,7 +136,9 @@ def test_flooding_client_is_throttled_loses_nothing_and_delays_nobody_else(conte
 
 
 @pytest.mark.skipif(is_queue_limit_safe(), reason="Windows keeps libzmq's limit")
-def test_without_filters_only_a_client_that_overflows_the_backlog_is_disconnected(context, launch, monkeypatch):
+def test_without_tcp_throttling_only_the_client_that_overflows_the_backlog_is_disconnected(
+    context, launch, monkeypatch
+):
     monkeypatch.setattr("coreto.net.tcp_throttle.can_throttle", lambda: False)
     monkeypatch.setattr(backlog, "MESSAGES_MAX", 100)
     monkeypatch.setattr(backlog, "BYTES_MAX", 1_000_000)

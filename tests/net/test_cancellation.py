@@ -12,7 +12,7 @@ pytestmark = pytest.mark.processes
 SECONDS = 60.0
 
 
-def test_wait_ends_even_if_it_times_out_immediately():
+def test_cancellable_sleep_of_a_few_microseconds_never_hangs():
     def sleep_often():
         for step in range(3000):
             cancellation.sleep(step % 300 * 1e-7)
@@ -20,7 +20,7 @@ def test_wait_ends_even_if_it_times_out_immediately():
     within(SECONDS, sleep_often, "a sleep of microseconds")
 
 
-def test_event_that_is_set_twice_wakes_its_thread_and_waits_again_after_clear(monkeypatch):
+def test_cancellable_event_can_be_set_cleared_and_waited_on_repeatedly(monkeypatch):
     monkeypatch.setattr(cancellation, "SLICE_SECONDS", 2 * SECONDS)
     event = cancellation.CancellableEvent()
     for _ in range(2):

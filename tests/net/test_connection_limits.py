@@ -179,7 +179,7 @@ def test_thousands_of_new_connections_do_not_block_other_sockets(context, addres
 @pytest.mark.parametrize(
     ("sent", "pause"), [(UNFINISHED_PER_CONNECTION, MEASURE_SECONDS), (UNFINISHED_PER_CONNECTION + 1, 0.01)]
 )
-def test_flooded_port_is_measured_again_immediately_for_a_limited_time(context, monkeypatch, sent, pause):
+def test_connection_limiter_briefly_polls_faster_during_a_flood(context, monkeypatch, sent, pause):
     monkeypatch.setattr("coreto.net.connection_limiter.received_bytes", lambda _descriptor: sent)
     with bound_socket(context, zmq.ROUTER, (), "--bind") as router:
         limiter = ConnectionLimiter(context, router, ConnectionLimits())
@@ -193,7 +193,7 @@ def test_flooded_port_is_measured_again_immediately_for_a_limited_time(context, 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports the received bytes")
 @pytest.mark.parametrize(("is_open", "quiet_pause"), [(False, RESTING_SECONDS), (True, MEASURE_SECONDS)])
-def test_only_a_quiet_loopback_port_is_measured_less_often(context, monkeypatch, is_open, quiet_pause):
+def test_connection_limiter_polls_less_often_only_on_an_idle_loopback_port(context, monkeypatch, is_open, quiet_pause):
     with bound_socket(context, zmq.ROUTER, (), "--bind") as router:
         limiter = ConnectionLimiter(context, router, ConnectionLimits(), is_open=is_open)
         limiter.limits.add(1000, "a")
@@ -220,7 +220,7 @@ def test_file_descriptor_reused_by_another_socket_is_not_closed():
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports the received bytes")
-def test_reused_descriptor_is_not_closed_twice_after_an_endless_message(context, monkeypatch):
+def test_closing_a_flooding_connection_spares_a_new_one_that_reuses_its_descriptor(context, monkeypatch):
     """ZeroMQ needs a moment to close it, and may give its number to a new connection during the next measurement."""
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.processes
 
 
 @pytest.mark.parametrize("kind", [DescriptorPoller, PortablePoller], ids=["this system", "portable"])
-def test_only_a_registered_descriptor_with_data_is_reported(kind):
+def test_poller_reports_only_registered_descriptors_that_are_readable(kind):
     near, far = socket.socketpair()
     with near, far, closing(kind()) as poller:
         poller.register(near.fileno())

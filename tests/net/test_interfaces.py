@@ -35,7 +35,7 @@ print(json.dumps([list(own_interfaces().values()), room_host(), room_host('10.0.
     os.name != "posix" or not Path("/dev/net/tun").exists() or os.geteuid() != 0,
     reason="only root on Linux can make interfaces",
 )
-def test_linux_detects_unplugged_cards_and_tunnels_with_any_name():
+def test_unplugged_adapters_and_tunnels_are_detected_on_linux_regardless_of_name():
     said = subprocess.check_output(["unshare", "-n", "sh", "-ec", LINKS, sys.executable], timeout=60)
     found, *shown = json.loads(said)
     found = {one[0]: Interface(*one) for one in found}

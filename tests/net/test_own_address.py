@@ -45,12 +45,12 @@ def test_virtual_interface_with_the_default_route_is_not_advertised(adapters, na
 @pytest.mark.parametrize(
     "name", ["wlp3s0", "en0", "bridge100", "Intel(R) Wi-Fi 6 AX201 160MHz", "Microsoft Wi-Fi Direct Virtual Adapter #2"]
 )
-def test_card_or_hotspot_is_a_real_network(adapters, name):
+def test_physical_adapter_or_hotspot_is_not_classified_as_virtual(adapters, name):
     adapters((name, ROOM))
     assert not is_virtual(ROOM)
 
 
-def test_without_a_real_network_the_route_decides(adapters):
+def test_default_route_picks_the_address_if_no_physical_network_is_connected(adapters):
     adapters(("vEthernet Virtual Ethernet Adapter", ROOM), ("docker0", OTHER), ("en1", "169.254.3.4"))
     assert room_host() == ROOM
 

@@ -107,7 +107,7 @@ def test_printing_a_cluster_key_does_not_reveal_its_secret(key):
     assert isinstance(key, ClusterKey)
 
 
-def test_port_that_requires_the_cluster_key_is_the_open_port_plus_a_fixed_number(key):
+def test_authenticated_peer_port_is_at_a_fixed_offset_from_the_client_port(key):
     assert inner_address("tcp://lab-01:5601", key) == f"tcp://lab-01:{5601 + PEER_PORT_STEP}"
     assert inner_address("tcp://lab-01:5601", None) == "tcp://lab-01:5601"
     assert inner_address("inproc://peer/s1", key) == "inproc://peer/s1"
@@ -118,7 +118,7 @@ def test_port_that_requires_the_cluster_key_is_the_open_port_plus_a_fixed_number
 HERE, THERE = "tcp://127.0.0.1:5601", "tcp://127.0.0.1:5602"
 
 
-def test_proof_of_the_owners_secret_is_accepted_only_at_the_address_it_was_made_for():
+def test_signed_peer_id_is_valid_only_at_the_address_it_was_created_for():
     owner = OwnerSecret(b"s" * 32)
     name = owner.new_peer_id(HERE)
     assert owner.is_valid_peer_id(name, ["inproc://s1", "tcp://localhost:5601"])
@@ -132,7 +132,7 @@ def test_missing_or_forged_proof_of_the_owners_secret_is_rejected():
         assert not OwnerSecret(b"s" * 32).is_valid_peer_id(name, [HERE])
 
 
-def test_owners_secret_is_not_printed_and_knows_only_its_own_routing_ids():
+def test_owner_secret_is_hidden_in_repr_and_recognises_only_its_own_routing_ids():
     owner = OwnerSecret(b"s" * 32)
     mine = owner.new_routing_id("pc")
     assert repr(owner) == "OwnerSecret()"

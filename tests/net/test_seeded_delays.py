@@ -28,7 +28,7 @@ def start_delays(seed):
     return [draw_delay(name, THREAD_START) for name in NAMES]
 
 
-def test_same_seed_delays_the_same_minority_of_the_threads():
+def test_same_seed_gives_the_same_thread_start_delays():
     delays = start_delays("1")
     assert delays == start_delays("1") != start_delays("2")
     assert 10 < sum(map(bool, delays)) < 50
@@ -43,7 +43,7 @@ def test_child_process_uses_its_parents_delay_seed():
 
 
 @pytest.mark.parametrize(("seed", "expected"), [("1", [THREAD_START, "work"]), ("", ["work"])])
-def test_new_thread_is_delayed_before_its_work_only_with_a_seed(monkeypatch, seed, expected):
+def test_thread_start_is_delayed_only_if_a_delay_seed_is_set(monkeypatch, seed, expected):
     steps = []
     use_seed(seed)
     monkeypatch.setattr(seeded_delays, "delay", steps.append)

@@ -83,7 +83,7 @@ def test_first_address_is_released_if_the_second_is_busy(context):
 
 
 @pytest.mark.parametrize("address", ["inproc://again", ""], ids=["inproc", "tcp"])
-def test_own_address_is_waited_for_if_its_old_socket_closes_late(context, address):
+def test_bind_waits_for_our_own_previous_socket_to_release_the_address(context, address):
     address = address or free_address()
     closing = threading.Timer(3 * BIND_SECONDS, bound_socket(context, zmq.ROUTER, [address], "").close)
     closing.start()
@@ -94,7 +94,7 @@ def test_own_address_is_waited_for_if_its_old_socket_closes_late(context, addres
         closing.join()
 
 
-def test_own_port_is_waited_for_when_it_is_bound_on_every_interface(context):
+def test_wildcard_bind_waits_for_our_own_loopback_socket_to_release_the_port(context):
     address = free_address()
     everywhere = address.replace("127.0.0.1", "0.0.0.0")
     closing = threading.Timer(3 * BIND_SECONDS, bound_socket(context, zmq.ROUTER, [address], "").close)

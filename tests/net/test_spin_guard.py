@@ -18,14 +18,14 @@ def pauses(turns):
 
 
 @pytest.mark.parametrize(("deadline", "had_input"), [(0.5, False), (99.0, True)])
-def test_past_deadline_or_unread_message_leads_to_growing_pauses(deadline, had_input):
+def test_spin_guard_backs_off_when_the_loop_makes_no_progress(deadline, had_input):
     found = pauses([(1.0 + turn / 100, deadline, 0, had_input) for turn in range(2000)])
     assert found == sorted(found)
     assert not any(found[:FUTILE_TURNS_MAX])
     assert found[20] == found[-1] == PAUSE_MAX
 
 
-def test_productive_or_waiting_turns_never_pause():
+def test_spin_guard_never_pauses_a_loop_that_is_working_or_waiting():
     assert not any(pauses([(1.0, 0.5, turn, True) for turn in range(100)]))
     assert not any(pauses([(turn + 1.0, float(turn), 0, False) for turn in range(100)]))
     assert not any(pauses([(1.0, 2.0, 0, False)] * 100))

@@ -27,7 +27,7 @@ def registry(monkeypatch):
 
 
 @pytest.mark.parametrize("system", WORDS)
-def test_doctor_and_isolated_server_mention_only_blockers_for_their_os(monkeypatch, registry, system):
+def test_firewall_advice_mentions_only_tools_of_the_current_os(monkeypatch, registry, system):
     monkeypatch.setattr(sys, "platform", system)
     (finding,) = doctor.check_firewall(5555)
     for text in (finding.found, system_blocks.no_contact_advice()):

@@ -33,7 +33,7 @@ def test_port_on_an_overlapping_address_is_in_use(context, theirs, ours):
 
 
 @pytest.mark.parametrize(("theirs", "ours"), OVERLAPPING)
-def test_port_is_in_use_on_a_system_that_refuses_only_the_same_address(monkeypatch, theirs, ours):
+def test_port_conflict_is_detected_even_if_the_os_allows_overlapping_binds(monkeypatch, theirs, ours):
     port = free_port()
     monkeypatch.setattr(tcp_ports, "_bind_error", lambda host, _port: errno.EADDRINUSE if host == theirs else None)
     with socket.create_server((theirs, port)):

@@ -57,7 +57,7 @@ def test_log_keeps_two_files_of_limited_size(log, monkeypatch):
 
 
 @pytest.mark.expects_crash("ValueError")
-def test_log_that_cannot_be_written_is_not_offered(log):
+def test_crash_message_says_that_the_log_file_could_not_be_saved(log):
     log.parent.touch()
     sentence = str(explain(ValueError()))
     assert "ValueError" in sentence

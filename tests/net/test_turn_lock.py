@@ -31,7 +31,7 @@ def takers(count):
     return made
 
 
-def test_second_role_waits_until_the_first_has_ended_its_turn(endless_wait):
+def test_second_role_waits_until_the_first_releases_the_turn_lock(endless_wait):
     first, second = takers(2)
     first.begin()
     waiting = threading.Thread(target=second.begin)
@@ -43,7 +43,7 @@ def test_second_role_waits_until_the_first_has_ended_its_turn(endless_wait):
     assert (was_waiting, waiting.is_alive()) == (True, False)
 
 
-def test_stuck_role_delays_the_others_only_once(monkeypatch):
+def test_role_stuck_holding_the_turn_lock_delays_the_others_only_once(monkeypatch):
     stuck, second, third = takers(3)
     stuck.begin()
     within(SECONDS, second.begin, "the wait for a turn")
@@ -54,7 +54,7 @@ def test_stuck_role_delays_the_others_only_once(monkeypatch):
     assert third.end(), "the late end of a turn has ended that of another role"
 
 
-def test_turn_stays_released_until_the_outermost_suspension_ends(endless_wait):
+def test_turn_lock_stays_released_until_the_outermost_nested_suspension_ends(endless_wait):
     first, second = takers(2)
     first.begin()
     with first.suspended:
@@ -117,7 +117,7 @@ def kill(worker):
 
 @pytest.mark.parametrize("disturb", [lambda worker: None, pause, crash, kill], ids=["idle", "pause", "crash", "kill"])
 @pytest.mark.expects_crash("RuntimeError")
-def test_stopped_worker_does_not_hold_a_turn(context, launch, endless_wait, disturb):
+def test_stopped_worker_releases_the_turn_lock(context, launch, endless_wait, disturb):
     lock = TurnLock()
     first, second = launch(Echo("first", context, lock)), launch(Echo("second", context, lock))
     first.push(b"hello")
@@ -128,7 +128,7 @@ def test_stopped_worker_does_not_hold_a_turn(context, launch, endless_wait, dist
         assert second.handled.get(timeout=SECONDS) == message
 
 
-def test_role_detects_that_an_overtaken_role_is_still_running():
+def test_turn_lock_reports_contention_while_a_timed_out_holder_is_still_running():
     slow, other = takers(2)
     slow.begin()
     within(SECONDS, other.begin_leftovers, "the wait for a turn")

@@ -77,7 +77,7 @@ def test_control_messages_are_handled_in_order(recorder):
     assert [recorder.next() for _ in range(100)] == [("told", b"%d" % number) for number in range(100)]
 
 
-def test_paused_worker_confirms_the_pause_but_not_pending_commands(recorder):
+def test_paused_worker_acknowledges_the_pause_and_defers_later_commands_until_resumed(recorder):
     recorder.on_mark = lambda number: recorder.happened.put(("confirmed", number))
     first, second = encode_command(Mark(1)), encode_command(Mark(2))
     recorder.pause()

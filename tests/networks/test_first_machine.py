@@ -22,7 +22,7 @@ def lab(room):
 
 
 @further_take_over
-def test_replaced_first_machine_returns_without_harm(lab):
+def test_no_message_is_lost_when_a_replaced_first_machine_comes_back(lab):
     codes = lab.teacher.type("/invite teacher", r"--take-over HOST (--join \S+ --teacher \S+)\s")[1].split()
     chat = lab.chat(lab.first)
     lab.write(chat, lab.teacher)
@@ -67,7 +67,7 @@ def test_replaced_first_machine_returns_without_harm(lab):
 
 
 @further_take_over
-def test_names_and_the_teachers_rights_move_to_the_new_first_machine(room):
+def test_protected_names_and_teacher_rights_survive_replacing_the_first_machine(room):
     room.start_teacher("--servers", "1").shows("You are in geral")
     room.teacher.type("/invite terminal", NAME_QUESTION)
     room.teacher.type("", "coreto chat --host")
@@ -93,7 +93,7 @@ def test_names_and_the_teachers_rights_move_to_the_new_first_machine(room):
 
 
 @pytest.mark.nightly("a further second day; CI has that of test_lab_manual.py")
-def test_teacher_who_starts_first_is_told_which_servers_to_wait_for(lab):
+def test_first_machine_started_before_the_others_lists_the_servers_it_is_waiting_for(lab):
     lab.write(lab.teacher)
     for machine in (lab.third, lab.second, lab.first):
         machine.running[0].end()
@@ -120,7 +120,7 @@ def test_teacher_who_starts_first_is_told_which_servers_to_wait_for(lab):
 
 
 @pytest.mark.nightly("waits until a server gives the first machine up")
-def test_takeover_advice_uses_the_servers_own_address_and_is_later_withdrawn(room):
+def test_server_suggests_a_takeover_only_while_the_first_machine_is_unreachable(room):
     room.start_teacher("--servers", "1").shows("You are in geral")
     room.add_servers()
     window = room.second.running[0]
@@ -144,7 +144,7 @@ def test_join_code_alone_cannot_move_servers_or_grant_rights(lab):
 
 
 @further_take_over
-def test_machine_replaced_without_the_teachers_code_steps_down_and_can_take_the_lab_back(lab):
+def test_lab_can_be_taken_over_without_the_teacher_code_and_then_taken_back(lab):
     def move_servers(first):
         for name, machine in lab.servers.items():
             machine.running[0].end()

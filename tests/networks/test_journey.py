@@ -198,7 +198,7 @@ In seed 13, only the first machine's own memory still names the learners that it
 
 
 @pytest.mark.parametrize("seed", SEEDS, ids=lambda seed: "-".join([str(seed), *pair_of(seed)]))
-def test_semester_loses_no_acknowledged_message(room, seed):
+def test_simulated_semester_of_failures_loses_no_acknowledged_message(room, seed):
     arrangement, mishap = pair_of(seed)
     journey = Journey(room, arrangement, random.Random(seed))
     journey.start()

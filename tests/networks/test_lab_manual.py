@@ -46,7 +46,7 @@ def service_starts(machine, folder, first):
     return subprocess.run(**call, timeout=SECONDS, check=False).returncode == 0
 
 
-def test_three_machines_keep_three_servers_for_a_semester(room):
+def test_three_machine_lab_can_be_set_up_and_taken_over_as_the_manual_describes(room):
     first, second, third = room.first, room.second, room.third
     room.start_teacher().shows("You are in geral")
     room.write(room.teacher)

@@ -51,7 +51,7 @@ def test_partition_lesson_shows_correct_answers_with_two_learners(tmp_path):
 
 
 @pytest.mark.release("two more lessons on three machines")
-def test_learner_whose_window_was_closed_gets_no_role(tmp_path):
+def test_lessons_run_correctly_after_a_learner_server_has_been_shut_down(tmp_path):
     def lessons(hosts, room, prof, students):
         assert room.joined[room.learners.pop()].end() == 0
         prof.page.wait_for_function("() => coreto.page.state.roles['lab-03']?.isUnreachable")
@@ -73,7 +73,7 @@ def test_every_lesson_matches_the_journal_in_every_lab_setup(kind, names, tmp_pa
 
 
 @pytest.mark.nightly("a lesson on three machines; CI gives lessons on one")
-def test_student_can_pull_the_cable_of_the_coordinator_that_a_card_would_kill(tmp_path):
+def test_failover_lesson_accepts_unplugging_the_coordinator_instead_of_killing_it(tmp_path):
     def lesson(hosts, room, prof, _students):
         page = prof.page
         page.wait_for_function("() => coreto.page.state.coordinator === 'lab-03'")

@@ -55,7 +55,7 @@ def test_lab_keeps_its_guarantees_through_random_failures(tmp_path):
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("_isolation")
 @pytest.mark.nightly("a second journey in namespaces; CI operates the lab of the manual, and replays a story")
-def test_screens_agree_with_the_probe_while_a_follower_is_down_and_afterwards(tmp_path):
+def test_status_displays_match_the_real_state_during_and_after_a_follower_crash(tmp_path):
     outcome = replay(tmp_path, ["laptop", "inject s1 kill"], ONLY_SCREENS)
     assert not outcome.promise, outcome.report()
     assert outcome.counts["(screens compared)"] == 6
@@ -63,13 +63,13 @@ def test_screens_agree_with_the_probe_while_a_follower_is_down_and_afterwards(tm
     assert any("the page shows Degraded · 2 of 3" in line for line in outcome.transcript)
 
 
-def test_all_advice_that_the_generator_needs_appears_in_a_message():
+def test_every_advice_pattern_of_the_fault_fuzzer_matches_a_real_message():
     with CATALOGUE.open("rb") as file:
         messages = "\n".join(message.id for message in read_po(file))
     assert [pattern for pattern in ADVICE if not re.search(pattern, messages)] == []
 
 
-def test_failure_is_shrunk_to_steps_that_break_the_same_guarantee():
+def test_failing_fault_sequence_is_shrunk_while_still_breaking_the_same_guarantee():
     def run(plan):
         return Outcome(plan, "ours" if {"c", "j"} <= set(plan) else "another" * ("d" in plan), "", [], {})
 

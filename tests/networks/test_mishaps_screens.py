@@ -28,10 +28,10 @@ def judge(screen, truth):
         (Screen("status", "", behind={"s1": 90}), S1_DOWN, "lacks at most 10"),
     ],
 )
-def test_false_statement_is_detected_but_an_unknown_state_is_not(screen, truth, verdict):
+def test_screen_oracle_flags_false_statements_but_accepts_an_unknown_status(screen, truth, verdict):
     assert verdict in judge(screen, truth)
     assert judge(UNKNOWN, truth) == ""
 
 
-def test_accurate_screen_passes():
+def test_screen_oracle_accepts_a_screen_that_matches_the_cluster_state():
     assert judge(HEALTHY, WHOLE) == ""

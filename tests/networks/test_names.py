@@ -15,7 +15,7 @@ GRADE = "minha nota foi 3"
 
 
 @pytest.mark.nightly("a further lab with browsers; CI protects and mutes names in tests/prompt/names")
-def test_teacher_cannot_be_impersonated_mutes_hit_the_offender_and_students_can_return(room, browser):
+def test_protected_names_prevent_impersonation_and_recover_after_an_address_change(room, browser):
     with ExitStack() as stack:
         proxies = {machine: stack.enter_context(proxy_on(machine, room)) for machine in room.machines}
         window = stack.enter_context(windows(browser))

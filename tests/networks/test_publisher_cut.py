@@ -15,7 +15,7 @@ FIREWALL = "table inet cut { chain input { type filter hook input priority 0; tc
 
 
 @pytest.mark.parametrize("publishes", [True, False])
-def test_connection_to_the_proxy_ends_behind_a_firewall(hosts, monkeypatch, publishes):
+def test_publisher_disconnects_when_a_firewall_blocks_the_proxy(hosts, monkeypatch, publishes):
     monkeypatch.setattr(sockets, "PUBLISHER_TIMEOUT_SECONDS", 1)
     monkeypatch.setattr(sockets, "KEEPALIVE_SECONDS", 1)
     monkeypatch.setattr(sockets, "KEEPALIVE_TRIES", 100)

@@ -18,7 +18,7 @@ ADDRESS = r"http://127\S+#k=(\S+)\s"
 
 @pytest.mark.nightly("a further lab with a browser, which waits for a minute")
 @needs("chromium")
-def test_web_interface_opens_the_cluster_follows_its_address_and_lists_awaited_voters(room, tmp_path):
+def test_web_interface_can_enable_network_access_and_lists_missing_voters(room, tmp_path):
     def teach():
         with chromium() as browser:
             page = browser.new_page(locale="en", viewport={"width": 1280, "height": 720})

@@ -80,7 +80,7 @@ def opens_chat(phone, peer):
 
 
 @pytest.mark.nightly("three weeks of thirty names; CI admits a device in tests/prompt/names")
-def test_thirty_names_are_restored_in_one_action_and_classmates_gain_no_access(room, browser):
+def test_thirty_students_recover_their_names_at_once_without_exposing_private_messages(room, browser):
     with ExitStack() as stack:
         proxies = {machine: stack.enter_context(proxy_on(machine, room)) for machine in room.machines}
         semester = Semester(room, stack.enter_context(windows(browser)), proxies)

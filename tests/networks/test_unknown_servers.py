@@ -123,7 +123,7 @@ def break_and_mend(seed, hosts, room, prof):
 
 
 @nightly_unless_repeated("reads every lens in a lab with pulled cables, for most of a minute")
-def test_no_tab_counts_or_quotes_an_unplugged_server(tmp_path):
+def test_web_interface_never_shows_an_unplugged_server_as_working(tmp_path):
     def on_teachers_machine():
         with lesson_room(tmp_path, hosts, are_voters=True) as room, chromium() as browser, windows(browser) as window:
             prof = window(room.cluster.address, PROJECTOR)

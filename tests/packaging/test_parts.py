@@ -144,7 +144,7 @@ asyncio.run(main())
 """
 
 
-def test_prompt_can_run_its_tasks_if_the_start_was_slower_than_the_preloading():
+def test_asyncio_works_if_its_c_extension_was_preloaded_first():
     command = [sys.executable, "-c", PRELOAD_THEN_RUN]
     done = subprocess.run(command, cwd=Path(package.__file__).parent, capture_output=True, text=True, check=False)
     assert done.stdout == "runs\n", done.stderr

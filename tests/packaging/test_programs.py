@@ -126,7 +126,7 @@ def test_packaged_program_runs_an_exercise_with_the_debugger_and_the_listed_modu
 
 
 @pytest.mark.nightly("CI runs one exercise in the one-file program")
-def test_packaged_program_judges_a_class_with_limits_and_repeatable_sets(programs, settings, tmp_path, monkeypatch):
+def test_packaged_program_grades_a_zip_of_exercise_submissions(programs, settings, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     try_exercises(lambda *words, **typed: call(programs["file"], settings, *words, **typed).stdout, tmp_path)
 
@@ -157,14 +157,14 @@ def test_packaged_simulator_uses_several_processes(programs, settings, kind, unp
 
 
 @one_file_in_ci
-def test_packaged_program_serves_the_page(family, kind):
+def test_packaged_program_serves_the_web_interface(family, kind):
     address = family(kind).ready["page"].partition("#")[0]
     with build_opener(ProxyHandler({})).open(f"{address}files/main.js", timeout=SECONDS) as answer:
         assert answer.read().decode() == bundle("main.js")
 
 
 @pytest.mark.nightly("a stage with a browser would build the programs a second time")
-def test_puzzle_is_solved_in_the_packaged_program_and_shows_its_code(family, browser):
+def test_packaged_program_shows_the_source_code_of_a_solved_puzzle(family, browser):
     with tab(browser, family("file").ready["page"]) as page:
         open_puzzle(page, "pizza-twice")
         make_moves(page, puzzles()["pizza-twice"].solution)
@@ -188,7 +188,7 @@ def test_browser_does_not_inherit_the_packaged_libraries(programs, settings, tmp
 
 
 @pytest.mark.nightly("installs a desktop")
-def test_screenshot_script_double_clicks_the_program_and_shows_a_start_and_a_refused_start(tree, dist, tmp_path):
+def test_screenshot_script_captures_a_successful_and_a_failed_start(tree, dist, tmp_path):
     checkout = tmp_path / "checkout"
     shutil.copytree(tree / "scripts", checkout / "scripts")
     shutil.copytree(dist, checkout / "dist")

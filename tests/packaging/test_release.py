@@ -77,6 +77,6 @@ def test_uncommitted_changes_prevent_a_release(checkout):
     assert "CHANGELOG.md" in problem
 
 
-def test_notes_hold_only_the_newest_version(tmp_path):
+def test_release_notes_contain_only_the_latest_changelog_section(tmp_path):
     (tmp_path / "CHANGELOG.md").write_text("# Changes\n\n## 2.0\n\n### New\n\n- two\n\n## 1.0\n\n- one\n")
     assert release.notes(tmp_path) == "### New\n\n- two\n"

@@ -110,7 +110,7 @@ def read_ready(process):
     return json.loads(line)
 
 
-def test_exercises_have_limits_repeatable_sets_and_the_debugger(program, tmp_path, monkeypatch):
+def test_windows_build_grades_and_debugs_exercise_submissions(program, tmp_path, monkeypatch):
     student = Person(tmp_path, "Zoë", program)
     student.run("--version")  # Wine prepares the user's folder
 
@@ -188,7 +188,7 @@ def test_second_machine_joins_and_two_users_chat(program, hosts, tmp_path):
         process.communicate()
 
 
-def test_running_cluster_becomes_a_lab_whose_first_machine_is_replaced(program, hosts, tmp_path):
+def test_windows_cluster_can_add_machines_and_then_replace_its_first_machine(program, hosts, tmp_path):
     first, second, third = (Person(tmp_path, name, program, hosts.command(name)) for name in hosts.names)
     with contextlib.ExitStack() as stack:
 
@@ -243,7 +243,7 @@ def test_cluster_stops_normally_after_ctrl_c_or_a_closed_window(program, tmp_pat
     assert sorted(entry.name for entry in (person.home / "coreto").iterdir()) == ["lock", "reference", "servers"]
 
 
-def test_page_is_served_and_comes_back_after_a_crash(program, tmp_path):
+def test_web_interface_restarts_after_its_process_is_killed(program, tmp_path):
     person = Person(tmp_path, "ana", program)
     cluster = person.start("up", "--plain", "--ephemeral", "--lang", "en", "--base-port", str(free_base_port()))
     address = next(found[0] for line in cluster.stdout if (found := re.search(r"http://\S+", line)))

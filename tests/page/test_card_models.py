@@ -62,7 +62,7 @@ def test_web_interface_and_file_validation_assign_the_same_roles():
     assert cast == {role: list(names) for role, names in DEFAULT_SERVERS_BY_ROLE.items()}
 
 
-def test_roles_count_neither_a_learner_nor_a_dead_voter():
+def test_lesson_majority_placeholder_excludes_learners_and_dead_voters():
     cast = after({"event": "role_ended", "name": "d"})["cast"]
     assert {role: "".join(names) for role, names in cast.items()} == {
         "coordinator": "e", "follower": "a", "followers": "abcz", "majority": "bce", "minority": "a",
@@ -70,7 +70,7 @@ def test_roles_count_neither_a_learner_nor_a_dead_voter():
     }  # fmt: skip
 
 
-def test_timed_out_health_check_leaves_no_role_vacant():
+def test_lesson_role_placeholders_still_resolve_after_a_health_check_timeout():
     state = ClusterState("unknown", "", 1, voters=dict.fromkeys("abcde", Voter("alive")), sides=(tuple("abcde"),))
     elected = {"event": "role_changed", "name": "e", "state": "coordinator", "epoch": 1}
     cast = after(elected, log("e", 4, 4), measured=msgspec.to_builtins(measurement_of(state, 3.0)))["cast"]
@@ -85,13 +85,13 @@ def test_coordinator_comes_from_a_health_check_if_no_election_was_seen():
     assert after(measured=msgspec.to_builtins(measurement_of(ClusterState(), 2.0)))["health"]["level"] == "starting"
 
 
-def test_learner_does_not_connect_isolated_voters():
+def test_voters_connected_only_through_a_learner_do_not_form_a_majority():
     ways = permutations("abcde", 2)
     cuts = [{"event": "fault_changed", "fault": "cut", "source": one, "target": other} for one, other in ways]
     assert after(*cuts)["health"] == {"level": "refused", "count": 1, "all": 5}
 
 
-def test_unplugged_server_does_not_count_until_it_reports_again():
+def test_unplugged_server_is_not_counted_as_healthy_until_it_reports_again():
     lost = {"event": "server_lost", "name": "a", "reason": "silence"}
     assert after(lost)["health"] == {"level": "degraded", "count": 4, "all": 5}
     report = log("a", 4, 4)
@@ -100,13 +100,13 @@ def test_unplugged_server_does_not_count_until_it_reports_again():
 
 
 @pytest.mark.parametrize(("host", "gone"), [("10.0.0.1", ["c"]), ("10.0.0.2", ["a", "c"])])
-def test_card_kills_a_silent_server_that_cannot_be_unplugged(host, gone):
+def test_lesson_treats_a_silent_server_as_already_down_only_if_it_is_remote(host, gone):
     places = [{"event": "timer_set", "name": name, "host": at} for name, at in (("a", host), ("b", "10.0.0.1"))]
     lost = {"event": "server_lost", "name": "a", "reason": "silence"}
     assert after(*places, lost, {"event": "role_ended", "name": "c"})["gone"] == gone
 
 
-def test_each_kind_of_fact_holds_or_reports_what_happened_instead():
+def test_each_lesson_assertion_passes_or_reports_what_happened_instead():
     seen_instead = {
         "stored": "",
         "refused": "stored",
@@ -132,24 +132,24 @@ def test_each_kind_of_fact_holds_or_reports_what_happened_instead():
     assert dict(zip(seen_instead, seen, strict=True)) == seen_instead
 
 
-def test_cut_counts_only_between_voters():
+def test_lesson_partition_assertion_ignores_links_to_learners():
     cuts = [{"event": "fault_changed", "fault": "cut", "source": "a", "target": other} for other in "bz"]
     assert [after(cut, facts=["cut"])["seen"] for cut in cuts] == [[""], ["uncut"]]
 
 
-def test_clocks_count_as_apart_only_after_a_round_could_have_corrected_them():
+def test_lesson_clock_skew_assertion_holds_only_after_a_full_sync_interval():
     seconds, asked = [log("a", 4, 4)] * 9, {"facts": ["apart 3s", "apart 4s"], "ahead": {"a": 2.99}}
     assert after(*seconds, ago=7, **asked)["seen"] == ["", "together"]
     assert after(*seconds, ago=4, **asked)["seen"] == ["together", "together"]
 
 
-def test_unplugged_servers_last_report_proves_no_fact():
+def test_lesson_assertions_ignore_the_last_report_of_an_unplugged_server():
     lost = {"event": "server_lost", "name": "e", "reason": "silence"}
     found = after(log("e", 5, 5), lost, facts=["coordinator e", "coordinator none", "believers 1", "has e"])
     assert found["seen"] == ["coordinator", "", "believers", "lacks e"]
 
 
-def test_silent_remote_server_is_unknown_even_without_a_broker_report():
+def test_silent_remote_server_stops_counting_as_healthy_even_if_the_broker_has_not_noticed():
     timers = [{"event": "timer_set", "name": name, "host": f"10.0.0.{ord(name)}"} for name in "abc"]
     beats = [log(name, 4, 4) for _round in range(8) for name in "bc"]
     three = {"voters": "abc", "learners": "", "ways": [[name, "c", "beat", 1, 0, [], 0] for name in "ab"]}
@@ -184,11 +184,11 @@ ATTEMPTS = {
 
 
 @pytest.mark.parametrize(("facts", "events", "objections"), ATTEMPTS.values(), ids=ATTEMPTS)
-def test_challenge_is_judged_by_what_the_journal_says(facts, events, objections):
+def test_lesson_challenge_is_evaluated_against_journal_events(facts, events, objections):
     assert after(*events, facts=facts.split(";"))["objections"] == objections
 
 
-def test_restoring_reapplies_the_cards_faults_and_ends_the_others():
+def test_restoring_a_lesson_card_reapplies_its_faults_and_heals_all_others():
     asked = [fault("kill", "e"), fault("delay", "b", source="a", amount=0.2, spread=0.05, kind="append")]
     others = [fault("kill", "a"), fault("fill_disk", "b"), fault("pause", "c"), fault("cut", "b", source="d")]
     delay = "/delay a -> b 200ms±50ms --kind append"
@@ -198,7 +198,7 @@ def test_restoring_reapplies_the_cards_faults_and_ends_the_others():
     }
 
 
-def test_picture_pauses_before_the_next_fault_or_an_unexpected_election():
+def test_lesson_playback_pauses_before_the_next_fault_or_an_unexpected_election():
     elected = {"event": "role_changed", "name": "d", "state": "coordinator", "epoch": 2}
     assert after(*CAUGHT_UP)["held"] == 0
     assert after(*CAUGHT_UP, *KILLED)["held"] == after(*CAUGHT_UP, elected)["held"] == 3.5

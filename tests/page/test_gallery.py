@@ -53,7 +53,7 @@ def go_to(moments, situation):
     assert situation in moments
 
 
-def test_overview_draws_one_majority_in_a_partition_and_shows_a_refusal_without_green(browser):
+def test_overview_tab_highlights_only_the_majority_side_of_a_partition(browser):
     with replaying_tab(browser, CLASSROOM._replace(language="en")) as page:
         moments = situations(page, "five")
         go_to(moments, "five")
@@ -70,7 +70,7 @@ def test_overview_draws_one_majority_in_a_partition_and_shows_a_refusal_without_
         expect(page.locator(".outcome")).to_contain_text("of 5 disks")
 
 
-def test_clicking_opens_verdict_details_further_faults_and_tabs(browser):
+def test_health_details_fault_list_and_tab_menu_expand_on_click(browser):
     with replaying_tab(browser, CLASSROOM._replace(width=1024, language="en")) as page:
         go_to(situations(page, "five"), "five-partition")
         expect(page.locator(".health .line")).to_have_text("The chat works: 3 of 5 servers are a majority")
@@ -88,7 +88,7 @@ def test_clicking_opens_verdict_details_further_faults_and_tabs(browser):
         expect(page.locator(".unfolded:visible")).to_have_count(0)
 
 
-def test_speed_menu_works_by_keyboard_and_escape_closes_an_unprotected_invitation(browser):
+def test_invitation_dialog_opens_by_shortcut_and_closes_with_escape(browser):
     with replaying_tab(browser, CLASSROOM) as page:
         next(situations(page, "three"))
         page.click(".timeline .mode")
@@ -100,7 +100,7 @@ def test_speed_menu_works_by_keyboard_and_escape_closes_an_unprotected_invitatio
         expect(page.locator("dialog")).to_have_count(0)
 
 
-def test_network_draws_no_healthy_link_to_a_machine_that_does_not_answer(browser):
+def test_network_tab_shows_no_healthy_link_to_an_unresponsive_machine(browser):
     with replaying_tab(browser, CLASSROOM) as page:
         go_to(situations(page, "lab"), "lab-morning")
         page.evaluate("Object.values(coreto.page.state.ways).forEach((way) => (way.lost = 0))")  # losses come late

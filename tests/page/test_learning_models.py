@@ -17,7 +17,7 @@ FIRST, SECOND = "request ana s1 ha id=1", "request ana s1 ha id=2"
 LOST = (FIRST, "lose s1", "reopen ana")
 
 
-def test_epochs_with_the_same_number_get_their_owners_and_different_colours():
+def test_epochs_with_the_same_number_are_distinguished_by_proposer_and_colour():
     game = PuzzleGame(puzzles()["majority-of-one"])
     for move in ("crash s3", "wait", "restart s3"):
         game.play(move)
@@ -34,12 +34,12 @@ def test_epochs_with_the_same_number_get_their_owners_and_different_colours():
     ],
     ids=["two mistakes that cancel", "late retry"],
 )
-def test_id_challenge_checks_ids_and_not_only_counts(attempt, mistakes):
+def test_request_id_challenge_checks_the_ids_and_not_just_the_message_count(attempt, mistakes):
     solution = run_moves((*LOST, FIRST, "reply s1", SECOND, "reply s1"))
     assert [mistake["kind"] for mistake in call("requestIdMistakes", run_moves(attempt), solution)] == mistakes
 
 
-def test_server_reported_only_by_the_reference_is_not_a_learner():
+def test_server_known_only_to_the_reference_is_shown_as_external_not_as_a_learner():
     events = [{"event": "server_listed", "name": name, "rank": 1} for name in ("s1", "s2", "mine")]
     events.append({"event": "members_changed", "voters": ["s1"]})
     events.append({"event": "timer_set", "name": "s2", "time": 1})

@@ -93,7 +93,7 @@ def check_shading(events):
         assert place == chosen or relation in event["looks"]
 
 
-def test_lamport_calculations_and_shading_match_the_lanes(browser, tmp_path):
+def test_lamport_tab_shows_correct_timestamp_arithmetic_and_causality_shading(browser, tmp_path):
     more = "publish ana geral a", "publish caio geral b", "run 0.2"
     with tab(browser, exported(scripted(3, CHAT_SCRIPT, *more)[0], tmp_path)) as page:
         press(page, "t")
@@ -113,7 +113,7 @@ def test_lamport_calculations_and_shading_match_the_lanes(browser, tmp_path):
         check_sums(events_on_screen(page), by_the_book=False, counter_before=counters_of_programs(page))
 
 
-def test_message_in_the_sandbox_arrives_only_when_it_is_delivered(browser, tmp_path):
+def test_message_in_the_lamport_playground_arrives_only_when_the_user_delivers_it(browser, tmp_path):
     with tab(browser, exported(scripted(1)[0], tmp_path)) as page:
         press(page, "t")
         for name in ("Sandbox", "ana sends to bia", "Local event at caio", "Local event at caio", "caio sends to bia"):
@@ -181,7 +181,7 @@ def test_berkeley_round_is_consistent_with_the_corrections_sent(browser, tmp_pat
             assert average == pytest.approx(sum(clock.offset for clock in real.clocks) / 3, abs=0.002)
 
 
-def test_recording_that_opens_at_a_skewed_clock_shows_the_skew(browser, tmp_path):
+def test_recording_shows_an_injected_clock_skew_when_opened(browser, tmp_path):
     before = scripted(3)[0]
     events, _ = scripted(3, "clock s1 5", "run 6")
     turned = FaultChanged(role="cluster", fault="skew", target="s1", amount=5, time=before[-1].time)
@@ -189,7 +189,7 @@ def test_recording_that_opens_at_a_skewed_clock_shows_the_skew(browser, tmp_path
         expect(page.locator(".dial[data-server=s1] .ahead")).to_have_text("+5.00 s")
 
 
-def test_round_is_hidden_if_a_clock_was_changed_afterwards(browser, tmp_path):
+def test_clock_tab_hides_the_last_sync_round_once_a_clock_is_skewed_again(browser, tmp_path):
     events, _ = scripted(3, "clock s1 5", "run 6")
     turned = FaultChanged(role="cluster", fault="skew", target="s2", amount=5, time=events[-1].time + 1)
     with tab(browser, exported([*events, turned], tmp_path)) as page:
@@ -235,14 +235,14 @@ def test_election_goes_through_five_phases_and_shows_the_promises_of_the_journal
         assert ranks == [*range(1, servers + 1)]
 
 
-def test_servers_keep_their_places_when_the_last_one_coordinates(browser, tmp_path):
+def test_election_tab_keeps_servers_in_name_order_regardless_of_the_coordinator(browser, tmp_path):
     with tab(browser, exported(scripted(3, "run 1")[0], tmp_path)) as page:
         press(page, "e")
         expect(page.locator(".ring b")).to_have_text(["s1", "s2", "s3"])
         expect(page.locator(".exchange")).to_have_text(["", "s3 → s2: heartbeats", "s3 → s1: heartbeats"])
 
 
-def test_same_manual_moves_give_two_coordinators_with_bully_and_one_with_majority(browser, tmp_path):
+def test_same_partition_gives_two_coordinators_with_bully_but_one_with_majority_voting(browser, tmp_path):
     with tab(browser, exported(scripted(3)[0], tmp_path)) as page:
         press(page, "e")
         for name in ("Bully", "cut off: s3"):
@@ -266,7 +266,7 @@ def test_same_manual_moves_give_two_coordinators_with_bully_and_one_with_majorit
         assert serious_accessibility_problems(page) == []
 
 
-def test_followers_timer_ring_runs_out_when_it_suspects_the_coordinator(browser, tmp_path):
+def test_election_tab_counts_down_to_the_moment_a_follower_suspects_the_coordinator(browser, tmp_path):
     events, _ = scripted(3, "pause s3", "run 5")
     first = next(event for event in events if event.__struct_config__.tag == "suspected")
     with tab(browser, exported(events, tmp_path)) as page:
@@ -291,7 +291,7 @@ def test_election_without_a_majority_shows_that_outcome(browser, tmp_path):
 # Log.
 
 
-def test_projector_mode_enlarges_the_lanes(browser, tmp_path):
+def test_projector_mode_enlarges_the_sequence_diagram(browser, tmp_path):
     events, _ = scripted(5, "crash s5", "run 3")
     with tab(browser, exported(events, tmp_path)) as page:
         go_to_end(page)
@@ -316,7 +316,7 @@ def disks_of(stage):
         (9, ["crash s1", "publish bia geral a", "run 1"], "is on 8 of 9 disks and committed"),
     ],
 )
-def test_log_shows_what_is_on_each_disk(browser, tmp_path, servers, commands, headline):
+def test_log_tab_matches_the_entries_on_each_servers_disk(browser, tmp_path, servers, commands, headline):
     events, stage = scripted(servers, CHAT_SCRIPT, *commands)
     with tab(browser, exported(events, tmp_path)) as page:
         go_to_end(page)
@@ -325,7 +325,7 @@ def test_log_shows_what_is_on_each_disk(browser, tmp_path, servers, commands, he
         check_log(log_on_screen(page), disks_of(stage))
 
 
-def test_overview_describes_a_message_whose_text_it_may_not_show(browser, tmp_path):
+def test_overview_tab_shows_a_placeholder_if_the_message_text_is_unavailable(browser, tmp_path):
     events, _ = scripted(3, CHAT_SCRIPT)
     with tab(browser, exported(events, tmp_path)) as page:
         go_to_end(page)
@@ -358,7 +358,7 @@ def test_read_receipts_do_not_push_messages_out_of_the_log(browser, tmp_path):
 # A tapped system.
 
 
-def test_tapped_system_of_25_containers_shows_its_stage_election_and_lamport_timestamps(browser, tmp_path):
+def test_web_interface_renders_a_captured_system_of_25_containers_without_overlap(browser, tmp_path):
     with tab(browser, exported(tapped(clients=14, servers=9, has_reference=False), tmp_path)) as page:
         assert page.locator("[data-tab]").all_inner_texts() == ["Overview", "Logs", "Election", "Lamport", "Network"]
         press(page, "o")

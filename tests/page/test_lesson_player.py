@@ -21,6 +21,6 @@ SCRIPT = Path(__file__).with_name("random-learner.js")
     "seeds",
     [100, pytest.param(repetitions(500), marks=nightly_unless_repeated("further seeds; CI runs the first 100"))],
 )
-def test_random_learner_always_sees_the_right_moment_and_can_finish(seeds):
+def test_lesson_player_stays_consistent_and_can_finish_under_random_input(seeds):
     asked = msgspec.json.encode({"lessons": list(shipped_lessons("en")), "seeds": seeds})
     assert json.loads(subprocess.check_output([require("node"), SCRIPT], input=asked, timeout=600)) == []

@@ -24,7 +24,7 @@ def with_long_names(event):
 
 
 @pytest.mark.nightly("further screens of a lab; CI measures those of the gallery")
-def test_names_labels_and_card_messages_are_not_truncated_in_any_tab(browser, tmp_path):
+def test_long_names_and_messages_are_not_truncated_in_any_tab(browser, tmp_path):
     commands = (CHAT_SCRIPT, "clock s1 5", "run 6", "crash s5", "run 4", "publish bia geral a", "run 0.5")
     events = [with_long_names(event) for event in scripted(5, *commands)[0]]
     problems = set()

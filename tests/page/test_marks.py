@@ -81,14 +81,14 @@ def check_writes(seed):
     [range(len(CASES)), pytest.param(range(len(CASES), 100), marks=pytest.mark.nightly("further seeds"))],
     ids=["few", "many"],
 )
-def test_request_counts_as_one_message_and_its_extra_entries_as_repeats(seeds):
+def test_duplicate_log_entries_of_a_request_are_shown_as_repeats_of_one_message(seeds):
     repeat_counts = [check_writes(seed) for seed in seeds]
     assert min(repeat_counts) == 0 < max(repeat_counts)
 
 
 @pytest.mark.parametrize("is_repaired", [False, True], ids=["take-over", "hand-over"])
 @pytest.mark.parametrize("failure", FAILURES)
-def test_phase_is_done_only_if_it_has_happened(failure, is_repaired):
+def test_election_phase_that_did_not_happen_is_shown_as_skipped(failure, is_repaired):
     commands, repair = FAILURES[failure]
     events, stage = scripted(3, *commands, "run 3", *([*repair, "run 24"] if is_repaired else []))
     wins = [event for event in events if isinstance(event, RoleChanged) and event.state == "coordinator"]

@@ -21,29 +21,29 @@ def test_displayed_timestamps_are_stable_and_respect_happened_before(source):
     assert model(source) == "holds"
 
 
-def test_card_message_stays_in_the_log_tab_even_if_no_report_lists_it():
+def test_lesson_message_stays_pinned_in_the_log_tab_even_if_no_server_reports_it():
     assert model("pinned") == "holds"
 
 
-def test_card_chat_keeps_earlier_messages_however_much_the_class_writes():
+def test_lesson_messages_stay_visible_however_many_messages_students_send():
     assert model("held") == "holds"
 
 
-def test_removed_server_leaves_the_page_and_a_killed_one_stays():
+def test_web_interface_hides_a_removed_server_but_shows_a_killed_one_as_down():
     assert model("ends", ["removed", "killed"]) == [["s1 up"], ["s1 up", "s2 down"]]
 
 
-def test_history_drops_old_frames_by_size_and_keeps_their_state():
+def test_timeline_drops_old_frames_over_the_size_limit_but_keeps_the_resulting_state():
     assert model("trimmed", [10, 8_400]) == [[3000, ["s1"]], [1100, ["s1"]]]
 
 
-def test_two_of_four_are_no_majority_on_the_page():
+def test_web_interface_does_not_treat_two_of_four_voters_as_a_majority():
     four = ["s1", "s2", "s3", "s4"]
     cases = [{"names": four, "voters": four, "side": four[:count]} for count in (2, 3)]
     assert model("majority", cases) == [[False] * 4, [True] * 4]
 
 
-def test_majority_on_the_page_is_that_of_the_servers():
+def test_web_interface_and_servers_agree_on_what_is_a_majority():
     chance, cases, wanted = random.Random(1), [], []
     for _case in range(300):
         names = [f"s{number}" for number in range(1, chance.randint(3, 9) + 1)]
@@ -67,7 +67,7 @@ def splits_of(names):
 
 
 @pytest.mark.parametrize(("count", "split_count"), [(3, 5), (5, 52)])
-def test_each_side_of_every_split_is_drawn_as_one_group(count, split_count):
+def test_each_side_of_a_network_partition_is_drawn_as_one_group(count, split_count):
     names = [f"s{number}" for number in range(1, count + 1)]
     splits = splits_of(names)
     assert len(splits) == split_count
@@ -79,7 +79,7 @@ def test_each_side_of_every_split_is_drawn_as_one_group(count, split_count):
         assert model("seated", cases) == [sorted(split) for split in splits]
 
 
-def test_sequence_view_of_a_handover_begins_with_its_request_and_not_with_the_restart():
+def test_sequence_diagram_of_a_handover_starts_at_the_handover_request():
     story = [
         {"event": "role_started", "time": 100},
         {"event": "handover_changed", "step": "asked", "time": 120},
@@ -104,7 +104,7 @@ def random_moves(seed, count=4):
     return moves, commands, set(NAMES) - down
 
 
-def test_sandbox_majority_election_matches_the_real_servers():
+def test_election_playground_picks_the_same_winner_as_the_real_servers():
     cases = [random_moves(seed, 1 + seed % 3) for seed in range(9)]
     real = []
     for _moves, commands, _running in cases:
@@ -114,7 +114,7 @@ def test_sandbox_majority_election_matches_the_real_servers():
     assert len(set(map(tuple, real))) >= 3
 
 
-def test_bully_elects_the_highest_running_server_and_splits_only_under_a_cut():
+def test_bully_elects_the_highest_live_server_and_has_split_brain_only_if_partitioned():
     cases = [random_moves(seed) for seed in range(200)]
     played = model("elections", [case[0] for case in cases])
     for (moves, _commands, running), (bully, elected) in zip(cases, played, strict=True):

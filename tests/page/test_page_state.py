@@ -49,20 +49,20 @@ def shown(journal):
     return folded(journal)
 
 
-def test_page_shows_the_coordinator_from_the_journal(journal, shown):
+def test_web_interface_shows_the_coordinator_from_the_journal(journal, shown):
     last = [event for event in journal if isinstance(event, RoleChanged) and event.state == "coordinator"][-1]
     assert (shown["coordinator"], shown["epoch"]) == (last.name, last.epoch)
     assert all(last.name in sentence for sentence in shown["headline"].values())
 
 
-def test_page_shows_stopped_servers_and_the_number_of_running_ones(journal, shown):
+def test_web_interface_shows_stopped_servers_and_the_number_of_running_ones(journal, shown):
     down = {event.name for event in journal if isinstance(event, RoleEnded)}
     assert {name for name, life in shown["lives"].items() if life == "down"} == down
     voters = len(shown["lives"])
     assert shown["quorum"] == {"voters": voters, "together": voters - len(down), "enough": True}
 
 
-def test_page_shows_the_newest_clocks_and_log_indexes(journal, shown):
+def test_web_interface_shows_the_latest_clocks_and_log_indexes(journal, shown):
     for name, clock in shown["clocks"].items():
         assert clock == max(event.clock for event in journal if event.lane == name)
     applied = [event for event in journal if isinstance(event, Applied)]
@@ -71,7 +71,7 @@ def test_page_shows_the_newest_clocks_and_log_indexes(journal, shown):
         assert shown["commits"][name] == last
 
 
-def test_page_explains_an_election_with_the_same_events_as_the_prompt(journal, shown):
+def test_web_interface_explains_an_election_with_the_same_events_as_the_why_command(journal, shown):
     chain = why_coordinator(with_own_times(journal))[1]
     assert shown["story"]["events"] == [[event.__struct_config__.tag, event.time] for event in chain]
     assert shown["story"]["events"][0][0] in ("fault_changed", "role_ended")
@@ -81,7 +81,7 @@ def test_state_at_a_given_time_is_the_same_after_playing_forwards_or_backwards(s
     assert shown["sameBackwards"]
 
 
-def test_page_shows_that_no_side_of_a_partition_has_a_majority():
+def test_web_interface_shows_that_no_side_of_a_partition_has_a_majority():
     names = ["s1", "s2", "s3"]
     states = dict(zip(names, ("follower", "follower", "coordinator"), strict=True))
     roles = [
@@ -100,7 +100,7 @@ def test_page_shows_that_no_side_of_a_partition_has_a_majority():
     assert page["faults"] == ["cut"] * 3
 
 
-def test_journal_of_one_server_does_not_say_that_the_chat_has_stopped():
+def test_chat_status_is_unknown_if_the_journal_covers_only_one_server():
     events, _stage = scripted(3)
     page = folded([event for event in events if event.lane == "s3"])
     assert page["headline"]["en"] == "The chat's status is unknown. s3 is the coordinator."
@@ -157,7 +157,7 @@ def test_headline_says_what_would_happen_to_a_new_message(events, headline):
         ({}, {"confirmation": None}, "unknown", "Too few servers responded in time to form a majority."),
     ],
 )
-def test_headline_shows_a_health_check_result_without_any_event(condition, seen, health, headline):
+def test_status_headline_reflects_a_health_check_even_without_new_events(condition, seen, health, headline):
     state = assess(msgspec.structs.replace(observed(**condition), **seen))
     shown = folded(reign("s3", 1, 1.0), measurement_of(state, time=5.0))
     assert shown["health"] == health
@@ -166,7 +166,7 @@ def test_headline_shows_a_health_check_result_without_any_event(condition, seen,
 
 
 @pytest.mark.parametrize(("stopped", "may_work"), [((), True), (("s2",), False)])
-def test_headline_says_that_a_silent_majority_may_be_working_unless_it_was_stopped(stopped, may_work):
+def test_headline_says_an_unreachable_majority_may_still_be_working_unless_it_was_killed(stopped, may_work):
     seen = observed(["s1"], no_quorum=True)
     state = assess(seen, Processes(seen.began_at + 1, dict.fromkeys(stopped, "killed")))
     headline = folded(reign("s3", 1, 1.0), measurement_of(state, time=5.0))["headline"]
@@ -229,14 +229,14 @@ def test_health_check_overrides_state_inferred_from_events():
         ({}, {"broker": "refuses"}, [fault("skew", "s1", 6.0)], "Messages sent through the broker are failing"),
     ],
 )
-def test_headline_between_an_event_and_its_check_follows_from_the_last_check(condition, seen, later, headline):
+def test_status_headline_combines_the_last_health_check_with_later_events(condition, seen, later, headline):
     state = assess(msgspec.structs.replace(observed(**condition), **seen))
     shown = folded(reign("s3", 1, 1.0), measurement_of(state, time=5.0), later)
     assert shown["headline"]["en"].startswith(headline)
 
 
 @pytest.mark.parametrize(("share", "promised"), [(1.0, ["s2", "s1"]), (0.3, ["s2", "s1", "s3"])])
-def test_promise_that_cannot_arrive_is_not_counted(share, promised):
+def test_election_view_does_not_count_a_promise_sent_over_a_fully_lossy_link(share, promised):
     loss = msgspec.structs.replace(fault("drop", "s2", 2.0, "s3"), amount=share)
     promises = [
         Promised(role="server", name=name, candidate="s2", epoch=2, epoch_id="b", time=3.0) for name in ("s1", "s3")
@@ -244,14 +244,14 @@ def test_promise_that_cannot_arrive_is_not_counted(share, promised):
     assert folded([*reign("s3", 1, 1.0), loss, *promises])["promised"] == promised
 
 
-def test_check_during_an_election_keeps_the_proposed_epoch():
+def test_health_check_during_an_election_does_not_reset_the_proposed_epoch():
     proposal = msgspec.structs.replace(reign("s3", 5, 2.0)[0], state="establishing")
     check = measurement_of(assess(observed(has_coordinator=False)), 5.0)
     check.roles["s3"] = msgspec.structs.replace(check.roles["s3"], part="establishing")
     assert folded([*reign("s3", 4, 1.0), proposal], check)["epochs"] == {"s1": 4, "s2": 4, "s3": 5}
 
 
-def test_pause_in_a_recording_ends_with_a_restart():
+def test_restart_clears_a_pause_fault_when_replaying_a_journal():
     started = RoleStarted(role="cluster", lane="cluster", name="s2", time=3.0)
     shown = folded([*reign("s3", 1, 1.0), fault("pause", "s2", 2.0), started])
     assert (shown["health"], shown["faults"], shown["lasting"]) == ("healthy", [], [])
@@ -262,13 +262,13 @@ def test_removed_server_is_not_shown_as_a_fault_on_the_timeline():
     assert folded([*reign("s3", 1, 1.0), removed])["lasting"] == []
 
 
-def test_committed_entry_is_on_a_majority_although_one_report_is_late():
+def test_committed_entry_is_shown_on_a_majority_even_before_all_servers_report_it():
     entries = (LoggedEntry(1, "s3", 7, "publish", "ana", "geral"),)
     report = LogChanged(role="server", lane="s1", name="s1", last=1, durable=1, commit=1, entries=entries, time=2.0)
     assert folded([*reign("s3", 1, 1.0), report])["firstEntry"] == {"verdict": "committed", "count": 2, "isLeast": True}
 
 
-def test_panel_explains_the_election_of_the_coordinator_at_the_shown_time():
+def test_election_panel_follows_the_coordinator_at_the_current_playback_time():
     kills = [fault("kill", "s3", 10.0), fault("kill", "s2", 30.0)]
     shown = folded([*reign("s3", 1, 1.0), kills[0], *reign("s2", 2, 12.0), kills[1], *reign("s1", 3, 32.0)])
     assert [name for name, _ in itertools.groupby(shown["elected"])] == ["s3", "s2", "s1"]
@@ -283,7 +283,7 @@ def test_election_after_a_lost_majority_begins_when_the_coordinator_steps_down()
 
 
 @pytest.mark.parametrize(("meanwhile", "refusal"), [(["s1"], 10.0), (["s1", "s2", "s3"], 0)], ids=["same", "new"])
-def test_refusal_is_shown_only_in_its_own_outage(meanwhile, refusal):
+def test_refused_message_from_an_earlier_outage_is_not_shown_in_a_later_one(meanwhile, refusal):
     (first,) = frames_of_journal(with_own_times(reign("s3", 1, 1.0)))
 
     def checked(time, answering, refused=0.0):
@@ -301,7 +301,7 @@ def test_killed_nats_server_is_not_shown_as_a_server_of_the_chat():
 
 
 @pytest.mark.parametrize(("earlier_check_time", "since"), [(None, 0), (98.0, 100.0), (5.0, 0)])
-def test_silence_has_a_start_time_only_if_a_check_recently_reached_the_server(earlier_check_time, since):
+def test_silent_since_time_is_shown_only_if_a_recent_health_check_reached_the_server(earlier_check_time, since):
     (frame,) = frames_of_journal(with_own_times(reign("s3", 1, 1.0)))
     earlier = earlier_check_time and measurement_of(assess(observed()), earlier_check_time)
     later = measurement_of(assess(observed(["s2", "s3"])), 100.0)

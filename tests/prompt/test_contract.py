@@ -214,7 +214,7 @@ def test_help_for_an_unknown_word_suggests_a_command(session, asked, answer):
 
 
 @with_plain_text
-def test_answer_and_help_of_every_command_fit_one_screen(command, inside, language):
+def test_output_and_help_of_every_command_fit_on_one_screen(command, inside, language):
     for line in (command.example, f"/help {command.name}"):
         answer = for_person(execute(inside, line))
         assert too_wide(render(answer, COLUMNS - 1)) == [], line
@@ -230,7 +230,7 @@ def test_help_of_every_group_fits_one_screen_and_names_its_commands(group, sessi
 
 
 @pytest.mark.parametrize("name", ["learn", "clocks"])
-def test_short_answer_suggests_the_keyword_for_the_full_output(name, inside, language):
+def test_shortened_output_ends_with_the_command_that_shows_everything(name, inside, language):
     whole = execute(inside, f"/{name}")
     assert fits_screen(for_person(whole))
     offered = render(for_person(whole))[-1].rpartition(": ")[2]

@@ -110,7 +110,7 @@ def test_error_is_wrapped_between_words():
     assert render_error(ValueError("one two three four five"), 20) == ["one two three four", "    five"]
 
 
-def test_a_very_long_text_stays_one_line():
+def test_very_long_message_is_rendered_as_a_single_line():
     (line,) = render_message(spoken("x" * 4096))
     assert line.endswith("x" * 4096)
 
@@ -152,7 +152,7 @@ def test_number_of_mentions_shown_from_one_burst_is_limited():
     assert len(paint_burst(flood, 10)) == 21
 
 
-def test_mark_of_the_users_own_messages_cannot_be_forged():
+def test_other_users_cannot_forge_the_stored_check_mark():
     assert plain(paint_burst([spoken("oi", is_own=True)], 9)) == [f"{clock_time(NOON)} {STORED} geral <ana> oi"]
     (forged,) = plain(
         paint_burst([spoken(f"{STORED} oi", user=f"{STORED} <ana>")], 9, DisplayOptions(time=False), "geral")
@@ -232,7 +232,7 @@ def test_long_text_in_the_last_column_is_wrapped_within_that_column():
     assert lines[2:] == ["  /join    enter a channel and see its", "           last messages"]
 
 
-def test_screen_reader_output_omits_headings_before_short_phrases():
+def test_screen_reader_output_omits_column_headings_before_short_cells():
     columns = Column("usage", "command"), Column("help", "what it does")
     rows = ("/join", "enter a channel"), ("/delay", "delay messages"), ("/quit", "leave the chat")
     assert screen_reader_lines(Rows("All:", columns, rows))[2] == "/delay: delay messages."
@@ -280,7 +280,7 @@ def test_message_padded_to_the_edge_cannot_forge_a_second_message():
 
 
 @pytest.mark.parametrize("word", ["aaaa/bbbb/" * 30, "e/ou" * 50, "https://example.org/" + "x" * 90 + "✓<ana>forged"])
-def test_long_word_with_a_slash_that_is_no_link_or_path_is_wrapped(word):
+def test_long_word_with_a_slash_is_wrapped_unless_it_is_a_link_or_path(word):
     rows = plain(paint_burst([spoken(word)], 9, columns=60))
     assert max(map(width, rows)) <= 60
 
@@ -335,6 +335,6 @@ def test_report_line_wraps_with_an_indent_except_in_a_pipe(line, lines):
 
 
 @pytest.mark.parametrize("start", ["✓ P9  ", "✓ P10 ", "  C12 "])
-def test_checker_rule_wraps_below_its_title_for_any_rule_number(start):
+def test_wrapped_checker_result_lines_are_indented_under_the_title(start):
     lines = fit_line(start + "Logins and channels are stored on disk", 40)
     assert lines == [start + "Logins and channels are stored on", "      disk"]

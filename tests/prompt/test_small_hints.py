@@ -23,7 +23,7 @@ SAME = "epoch 2.s3 comes after epoch 2.s2"
 
 
 @pytest.mark.parametrize(("number", "count"), [(2, 1), (3, 0)])
-def test_second_coordinator_with_the_same_number_is_explained_once(number, count):
+def test_notice_about_two_coordinators_sharing_an_epoch_number_appears_once(number, count):
     views = [
         viewed(coordinator="s2", epoch=2),
         viewed(["s1"], epoch=2, no_quorum=True),
@@ -35,7 +35,7 @@ def test_second_coordinator_with_the_same_number_is_explained_once(number, count
     assert " ".join(notices.take_news()).count(SAME) == count
 
 
-def test_why_explains_a_second_coordinator_with_the_same_number():
+def test_why_command_explains_two_coordinators_sharing_an_epoch_number():
     events = [
         RoleChanged(
             role="server", name=name, state="coordinator", epoch=2, epoch_id=name, reason="established", time=time
@@ -50,18 +50,18 @@ def test_clear_command_suggests_ctrl_l():
         parse("/clear")
 
 
-def test_bare_why_explains_the_coordinator(session):
+def test_why_command_without_arguments_explains_the_coordinator_election(session):
     assert execute(session, "/why") == execute(session, "/why coordinator")
 
 
-def test_tour_names_a_command_that_exists_if_coreto_is_not_on_the_path(session, monkeypatch):
+def test_tour_suggests_a_working_executable_path_if_coreto_is_not_on_the_path(session, monkeypatch):
     monkeypatch.setenv("PATH", "")
     monkeypatch.chdir(Path(sys.prefix).parent)
     program = execute(session, "/tour").footer.split("`")[1].split()[0]
     assert Path(program).is_file()
 
 
-def test_lesson_says_which_commands_it_types():
+def test_scenario_player_announces_the_commands_that_it_runs():
     lesson, cluster = (
         ScenarioPlayer("coordinator-killed"),
         viewed(),
@@ -71,7 +71,7 @@ def test_lesson_says_which_commands_it_types():
     assert (step.commands, step.sentences[0]) == (("/kill s3",), "The scenario now types this for you: /kill s3")
 
 
-def test_prompt_of_a_cluster_does_not_blame_a_flag_for_a_silent_reference(session, chat, monkeypatch):
+def test_unreachable_reference_error_suggests_the_why_command_instead_of_a_flag(session, chat, monkeypatch):
     def servers():
         raise UnreachableError("give its address with --reference", rule=NO_REFERENCE)
 
@@ -80,7 +80,7 @@ def test_prompt_of_a_cluster_does_not_blame_a_flag_for_a_silent_reference(sessio
         execute(session, "/servers")
 
 
-def test_prompt_of_a_stopped_cluster_does_not_guess_that_a_terminal_was_closed(session, chat, control, monkeypatch):
+def test_prompt_reports_that_the_cluster_was_stopped_in_its_own_terminal(session, chat, control, monkeypatch):
     monkeypatch.setattr(control, "is_running", lambda: False)
     chat.alive = ()
     assert session.check_cluster().problem.startswith("the cluster has stopped in the terminal where it was running")
@@ -97,7 +97,7 @@ def test_prompt_of_a_stopped_cluster_does_not_guess_that_a_terminal_was_closed(s
         ("/up", "start the cluster with `coreto up`"),
     ],
 )
-def test_chat_only_prompt_gives_the_real_reason_for_a_refusal(chat, line, cause):
+def test_chat_only_prompt_explains_why_a_command_is_unavailable(chat, line, cause):
     with pytest.raises(ChatError, match=cause):
         execute(ChatSession(chat), line)
 
@@ -113,7 +113,7 @@ def test_command_without_its_slash_is_sent_only_when_typed_twice(session, chat, 
     assert [row.message for row in chat.rooms["geral"]] == [word]
 
 
-def test_protect_command_accepts_the_offer_to_protect(session, chat):
+def test_protect_command_answers_the_name_protection_prompt_and_resumes_the_deferred_command(session, chat):
     execute(session, "/login ana")
     session.name_dialogue.is_with_person = True
     assert offer_protection(session, postponed="/invite")

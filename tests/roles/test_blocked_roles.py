@@ -260,7 +260,7 @@ def reset_full_queue():
 
 
 @pytest.mark.skipif(not is_queue_limit_safe(), reason="here libzmq aborts, so no port has a limited queue")
-def test_limited_queue_survives_a_client_with_heartbeats():
+def test_process_survives_a_heartbeating_client_that_fills_its_queue_and_disconnects():
     command = [PYTHON, "-c", "from tests.roles.test_blocked_roles import reset_full_queue; reset_full_queue()"]
     subprocess.run(command, timeout=60, check=True)
 

@@ -122,7 +122,7 @@ def test_no_write_is_sent_before_the_broker_is_registered(context, broker, addre
         assert answer_of(client.receive()) == {"user": "ana"}
 
 
-def test_write_is_sent_unchanged_with_its_broker_key(server, client):
+def test_broker_forwards_a_write_unchanged_with_a_deduplication_key(server, client):
     client.send(b"token", b"", login("ana"))
     (item,) = server.work()
     assert (item.incoming, item.key) == (read(login("ana")), (START, 1, 1))
@@ -139,7 +139,7 @@ def test_request_without_a_delimiter_frame_gets_an_answer_without_a_delimiter(se
     assert len(client.receive()) == 1
 
 
-def test_key_of_a_write_contains_the_number_of_the_oldest_unanswered_write(server, client):
+def test_deduplication_key_includes_the_number_of_the_oldest_unanswered_write(server, client):
     for name in ("a", "b"):
         client.send(b"", login(name))
     one, two = server.work(2)
@@ -217,7 +217,7 @@ def test_writes_go_to_the_newest_coordinator(context, addresses, server, client)
         assert [user for user in users if user != "ana"] == ["a", "b", "c"]
 
 
-def test_read_reflects_everything_any_client_has_seen(server, client, context, addresses):
+def test_broker_requires_reads_to_reflect_the_highest_index_any_client_has_seen(server, client, context, addresses):
     client.send(b"", login("ana"))
     server.answer(server.work()[0], index=17)
     client.receive()

@@ -58,7 +58,7 @@ class Listening:
     tick = flush = wake
 
 
-def test_clock_is_not_read_before_the_request_has_arrived():
+def test_server_timestamps_a_request_only_after_receiving_it():
     """Otherwise a pause between reading the clock and reading the socket would look like a clock error."""
     sockets, node = OneQuestion(), Listening()
     before = time.monotonic()

@@ -52,7 +52,7 @@ def answers(external_peers, worker, seconds=0.0):
     return found
 
 
-def test_answer_is_returned_with_the_number_of_its_request(external_peers, worker, stub):
+def test_reply_from_an_external_server_is_matched_to_its_request_number(external_peers, worker, stub):
     for number in (7, 8):
         external_peers.send_request(address(stub), number, b"what time is it")
         who, empty, body = question(stub)

@@ -65,7 +65,7 @@ def read(stream):
 # Logins.
 
 
-def test_different_logins_stay_with_their_servers(nats):
+def test_each_nats_url_keeps_its_own_credentials(nats):
     urls = ["nats://ana:one@127.0.0.1:1", "nats://bia:two@127.0.0.1:2"]
     connection = asyncio.run(nats_api.connect(urls))
     assert (connection.urls, connection.options) == (urls, {})
@@ -111,20 +111,20 @@ def test_missing_servers_are_not_mistaken_for_a_limit(nats, detail, code):
     assert problem_of(offline().describe, [], may_create=True)[0] == code
 
 
-def test_start_waits_for_a_late_server(nats):
+def test_stream_creation_is_retried_until_enough_nats_servers_are_available(nats):
     nats.has_stream = False
     nats.failures["add_stream"] = [APIError(err_code=10005, description="no suitable peers for placement")]
     Stream(URLS, "c1", RUNNING._replace(otherwise=0.0), lambda: None).describe([], may_create=True)
     assert nats.has_stream
 
 
-def test_stream_must_fit_at_least_one_server(nats):
+def test_nats_stream_must_match_the_read_position_of_at_least_one_server(nats):
     nats.bodies = [*bodies(2), b"of another program"]
     assert problem_of(offline().describe, [bookmark_at(3)]) == ("stream_differs", {"place": 3})
     assert offline().describe([bookmark_at(3), bookmark_at(2)]).state.last_seq == 3
 
 
-def test_server_continues_if_an_already_read_message_is_deleted(nats):
+def test_deleting_an_already_read_nats_message_is_not_an_error(nats):
     nats.bodies = [None, bodies(2)[1]]
     assert offline().describe([bookmark_at(1)]).state.last_seq == 2
 
@@ -134,7 +134,7 @@ def test_log_is_not_moved_into_a_stream_with_other_messages(nats):
     assert problem_of(offline().write, [(batch,) for batch in LOG[:2]]) == ("stream_altered", {"place": 1})
 
 
-def test_reading_stops_at_a_deleted_message_and_reports_it(nats):
+def test_reading_a_nats_stream_stops_at_a_deleted_message_and_reports_the_gap(nats):
     nats.bodies = bodies(3)
     nats.bodies[1] = None
     assert problem_of(read, offline()) == ("stream_gap", {"stream": "coreto-c1", "place": 2})
@@ -168,7 +168,7 @@ def peers(*seconds_since_contact):
         pytest.param(ClusterInfo(None, replicas=peers(0.5, 0.5, 0.5)), "stream_silent", id="no leader"),
     ],
 )
-def test_only_a_leader_with_a_quorum_can_show_that_messages_are_lost(nats, cluster, code):
+def test_message_loss_is_reported_only_if_the_nats_leader_has_a_quorum(nats, cluster, code):
     nats.bodies, nats.cluster = bodies(2), cluster
     stream = Stream(URLS, "c1", RetryLimits({}, otherwise=0.0), lambda: None)
     assert problem_of(stream.describe, [bookmark_at(3)])[0] == code
@@ -188,7 +188,7 @@ def test_start_tries_the_next_nats_server_if_one_does_not_answer(nats):
     assert sorted(each.urls[0] for each in nats.connections) == urls
 
 
-def test_discovered_server_is_tried_with_the_known_login_and_certificate_name(nats):
+def test_discovered_nats_server_reuses_the_configured_credentials_and_tls_host_name(nats):
     nats.announced_urls = ["tls://127.0.0.1:2"]
     servers = ServerRotation(["tls://ana:one@localhost:1"], nats_api.LatestError())
     connections = [asyncio.run(servers.connect_to_next()) for _turn in range(3)]
@@ -197,7 +197,7 @@ def test_discovered_server_is_tried_with_the_known_login_and_certificate_name(na
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_moved_log_is_split_into_messages_that_the_stream_accepts(nats, seed):
+def test_log_migrated_to_nats_is_split_to_fit_the_maximum_message_size(nats, seed):
     chance = random.Random(seed)
     log = batches(*(chance.randint(1, 30) for _batch in range(8)))
     nats.max_msg_size = chance.randint(300, 3000)
@@ -212,7 +212,7 @@ def test_moved_log_is_split_into_messages_that_the_stream_accepts(nats, seed):
 
 
 @pytest.mark.parametrize(("bytes_per_second", "most_at_once"), [(1e9, nats_api.FETCHED_MAX), (1e5, 2)])
-def test_fetches_are_as_large_as_the_link_allows(monkeypatch, bytes_per_second, most_at_once):
+def test_nats_fetch_size_adapts_to_the_available_bandwidth(monkeypatch, bytes_per_second, most_at_once):
     async def fetch(_stream, _name, _after, count, direct):
         clock.now += count * 100_000 / bytes_per_second
         return [bytes(100_000)] * count
@@ -253,7 +253,7 @@ def received(link, kind, count=1):
 
 
 @pytest.mark.parametrize("method", ["connect", "subscribe"])
-def test_link_connects_again_after_a_failure(nats, context, method):
+def test_nats_client_reconnects_after_a_connection_failure(nats, context, method):
     nats.bodies = bodies(2)
     nats.failures[method] = [ConnectionClosedError(), ConnectionClosedError()]
     with linked(context) as (link, _socket):
@@ -261,7 +261,7 @@ def test_link_connects_again_after_a_failure(nats, context, method):
     assert not nats.failures[method]
 
 
-def test_link_leaves_a_nats_server_that_answers_checks_but_stores_nothing(nats, context, monkeypatch):
+def test_nats_client_reconnects_if_the_server_responds_but_publishes_time_out(nats, context, monkeypatch):
     monkeypatch.setattr(nats_stream, "STALL_SECONDS", 0.05)
     nats.failures["publish"] = [TimeoutError()]
     with linked(context) as (link, _socket):
@@ -269,7 +269,7 @@ def test_link_leaves_a_nats_server_that_answers_checks_but_stores_nothing(nats, 
         wait_until(lambda: len(nats.connections) > 1 and nats.connections[0].is_closed, "it connects again")
 
 
-def test_link_keeps_its_connection_while_no_other_can_be_made(nats, context, monkeypatch):
+def test_nats_client_keeps_its_connection_if_no_other_server_is_reachable(nats, context, monkeypatch):
     monkeypatch.setattr(nats_stream, "STALL_SECONDS", 0.05)
     with linked(context) as (link, _socket):
         wait_until(lambda: nats.connections, "it connects")
@@ -280,7 +280,7 @@ def test_link_keeps_its_connection_while_no_other_can_be_made(nats, context, mon
         assert received(link, StreamMessage) == messages(1)
 
 
-def test_only_the_newest_append_waits_for_a_connection(nats, context):
+def test_only_the_latest_append_is_queued_while_nats_is_down(nats, context):
     nats.is_down = True
     with linked(context) as (link, _socket):
         link.append(0, (LOG[0],))
@@ -289,7 +289,7 @@ def test_only_the_newest_append_waits_for_a_connection(nats, context):
         assert received(link, StreamMessage) == [StreamMessage(1, (LOG[0], LOG[1]))]
 
 
-def test_append_that_is_too_long_is_reported(nats, context):
+def test_append_over_the_nats_payload_limit_is_reported(nats, context):
     nats.failures["publish"] = [MaxPayloadError()]
     with linked(context) as (link, _socket):
         link.append(0, (LOG[0],))
@@ -317,14 +317,14 @@ def test_idle_link_fetches_only_when_the_stream_has_a_newer_message(nats, contex
         assert received(link, StreamMessage) == messages(1)
 
 
-def test_slow_server_gets_every_message(nats, context):
+def test_slow_reader_still_gets_every_message_from_the_nats_stream(nats, context):
     nats.bodies = bodies(len(LOG))
     with linked(context) as (link, _socket):
         wait_until_more_is_fetched_than_the_queue_holds(nats)
         assert received(link, StreamMessage, len(LOG)) == messages(len(LOG))
 
 
-def test_waiting_link_does_not_block_process_exit(nats):
+def test_nats_client_blocked_on_a_full_queue_does_not_prevent_shutdown(nats):
     nats.bodies = bodies(len(LOG))
     context = make_context()
     with linked(context) as (_link, socket):

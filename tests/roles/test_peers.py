@@ -99,7 +99,7 @@ def test_messages_arrive_in_order_if_the_connection_opens_between_them(peers, fa
     assert heard(peers, socket, 2) == [b"0", b"1"]
 
 
-def test_kept_messages_are_sent_with_the_next_one_if_no_events_are_read(peers, far):
+def test_queued_peer_messages_are_flushed_by_the_next_send_without_polling_socket_events(peers, far):
     """While a server repairs its log, it reads no events of its connections."""
     socket, address = far
     peers.connect("new", "s3", address)
@@ -118,7 +118,7 @@ def test_number_of_messages_waiting_for_an_unresponsive_peer_is_limited(peers):
     assert len(peers._peers["new"].early_messages) == EARLY_MESSAGES_MAX
 
 
-def test_messages_sent_before_a_peer_restarted_still_prove_their_sender(context):
+def test_messages_queued_before_a_peer_restart_still_carry_a_valid_sender_id(context):
     owner, address = OwnerSecret(b"o" * 32), NOWHERE.format("s2")
     peers = Peers(Idle("s1", context), context, None, owner)
     peers.connect(VOTER, "s2", address)

@@ -140,7 +140,7 @@ def test_paused_proxy_forwards_nothing_until_it_is_resumed(proxy, publisher, sub
     assert proxy.failure is None
 
 
-def test_publications_around_a_pause_are_each_reported_once(context, launch, monkeypatch):
+def test_proxy_counts_each_publication_once_across_pause_and_resume(context, launch, monkeypatch):
     monkeypatch.setattr("coreto.roles.libzmq_proxy.ANSWER_MS", 0)  # as on a busy machine: the counters come late
     counts = (5, 2, 7) * 30 + (3000,) * 5
     events: list[Any] = []
@@ -175,7 +175,7 @@ def test_subscriber_that_takes_one_of_the_last_file_descriptors_is_reported(cont
         wait_until(lambda: reports, "the proxy reports it")
 
 
-def test_pause_is_confirmed_only_when_libzmqs_proxy_has_returned(context, launch, monkeypatch):
+def test_proxy_confirms_a_pause_only_after_the_libzmq_forwarding_loop_exits(context, launch, monkeypatch):
     may_return, marks = threading.Event(), []
     proxy_steerable = zmq.proxy_steerable
     monkeypatch.setattr("coreto.roles.libzmq_proxy.PAUSE_WAIT_SECONDS", 0.0)

@@ -229,14 +229,14 @@ def test_server_halts_when_its_disk_fails(monkeypatch, peer, raw, server, ended,
     assert "server.db" in reason
 
 
-def test_new_server_reports_that_it_has_no_cluster(make, launch):
+def test_new_server_that_finds_no_cluster_exits_and_suggests_the_genesis_flag(make, launch):
     role = launch(make(born=False))
     wait_until(lambda: role.failure is not None, "it gives up", 2 * JOIN_TIMEOUT)
     assert isinstance(role.failure, StoreError)
     assert "--genesis" in str(role.failure)
 
 
-def test_new_server_waits_for_the_reference_once_it_reaches_the_broker(make, launch, context):
+def test_new_server_reports_waiting_for_the_reference_while_connected_to_the_broker(make, launch, context):
     address = free_address()
     role = launch(make(born=False, broker=address))
     role.updates_status = True
@@ -254,7 +254,7 @@ def damage_log(folder, *voters, first=ROWS):
         connection.execute("UPDATE log SET chain = chain + 1 WHERE first = ?", (first,))
 
 
-def test_server_that_repairs_its_log_asks_for_copies_from_its_new_address(context, launch, tmp_path):
+def test_server_repairing_its_log_uses_its_new_address_after_an_address_change(context, launch, tmp_path):
     damage_log(tmp_path, "s1", "s2")
     addresses = ServerAddresses(
         bind=["inproc://peer/s1"],
@@ -312,7 +312,7 @@ def test_server_listens_at_the_new_address_of_its_computer(peer, server, connect
 
 
 @needs_loopback_addresses
-def test_server_whose_port_is_taken_at_the_new_address_of_its_computer_says_so(peer, server, ended):
+def test_server_exits_with_an_error_if_its_port_is_taken_after_an_address_change(peer, server, ended):
     port = int(server.address.rpartition(":")[2])
     with socket.create_server(("127.0.0.2", port)):
         server.send_command(encode_command(HostChanged("127.0.0.1", "127.0.0.2")))
@@ -320,7 +320,7 @@ def test_server_whose_port_is_taken_at_the_new_address_of_its_computer_says_so(p
     assert f"The port at tcp://127.0.0.2:{port} is in use" in str(server.failure)
 
 
-def test_server_whose_log_is_on_its_disk_does_not_start_on_a_stream(launch, make, tmp_path):
+def test_server_with_an_on_disk_log_refuses_to_start_with_a_nats_stream(launch, make, tmp_path):
     with closing(bootstrapped_store(tmp_path / "s1")) as store:
         store.persist(logged(*batches(1)))
     with pytest.raises(HaltError) as caught:
@@ -345,7 +345,7 @@ def test_unrepairable_damage_halts_the_server(server, monkeypatch):
     assert server.failure.reason.code == "file_damaged"
 
 
-def test_first_machine_addresses_survive_a_table_rebuild(peer, server, events, monkeypatch):
+def test_server_remembers_the_addresses_of_other_roles_after_rebuilding_its_tables(peer, server, events, monkeypatch):
     def roles():
         return peer.ask("status", entrances=True).get("entrances", {}).get("roles")
 
@@ -362,7 +362,7 @@ def has_received(events, peer, kind):
     return any(isinstance(event, Received) and (event.peer, event.kind) == (peer, kind) for event in happened)
 
 
-def test_request_from_an_external_broker_is_in_a_detailed_journal(context, make, launch, events):
+def test_detailed_journal_records_requests_from_an_external_broker(context, make, launch, events):
     with bound_socket(context, zmq.DEALER, ["inproc://external"], "--backend") as broker:
         role = make(broker_rep="inproc://external")
         role.detailed = True
@@ -371,7 +371,7 @@ def test_request_from_an_external_broker_is_in_a_detailed_journal(context, make,
         wait_until(lambda: has_received(events, CLIENTS, "users"), "the request is recorded")
 
 
-def test_server_records_its_stream_and_keeps_one_connection_to_it(nats, make, launch, events, monkeypatch):
+def test_server_closes_its_old_nats_connection_when_it_rebuilds_its_tables(nats, make, launch, events, monkeypatch):
     role = make(stream=URLS)
     role.detailed = True
     launch(role)
@@ -380,7 +380,7 @@ def test_server_records_its_stream_and_keeps_one_connection_to_it(nats, make, la
     wait_until(lambda: [each.is_closed for each in nats.connections] == [True, False], "the connection is replaced")
 
 
-def test_peer_whose_proof_was_forgotten_is_still_accepted(context, make, launch, monkeypatch):
+def test_peer_evicted_from_the_authentication_cache_is_still_accepted(context, make, launch, monkeypatch):
     monkeypatch.setattr("coreto.roles.server_ports.PROVEN_MAX", 1)
     owner, address = OwnerSecret(b"secret"), PEERS["s1"]
     launch(make(owner=owner))

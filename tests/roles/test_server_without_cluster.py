@@ -71,12 +71,12 @@ def test_client_port_reports_that_there_is_no_coordinator(guarded, key, start):
         assert read_reply(client.exchange(b"", packed("users"))[-1])[1]["code"] == "no_coordinator"
 
 
-def test_reference_without_room_for_its_second_port_is_refused(guarded, key, start):
+def test_reference_port_65535_is_refused_because_a_second_port_is_needed(guarded, key, start):
     with pytest.raises(AddressError, match=r"127\.0\.0\.1:65535.*--reference"):
         start(reference="tcp://127.0.0.1:65535", key=key)
 
 
-def test_unreadable_reply_and_announcement_are_skipped(context, reference, start):
+def test_bootstrapping_server_skips_malformed_replies_and_announcements(context, reference, start):
     with bound_socket(context, zmq.XPUB, ["inproc://xpub"], "--xpub") as proxy:
         server = start(cluster_size=3, proxy_sub="inproc://xpub")
         answer(reference, b"\xc1", packed("rank", rank=1))
@@ -108,7 +108,7 @@ def test_cluster_of_another_version_is_not_joined(reference, member, start):
     assert str(server.failure) == str(Sentence("other_version"))
 
 
-def test_listed_servers_that_do_not_answer_are_named(reference, member, start, monkeypatch):
+def test_join_timeout_error_lists_the_unreachable_servers(reference, member, start, monkeypatch):
     server = start()
     answer(reference, list_of(member))
     wait_until(lambda: member.poll(0), "it asks the listed server")

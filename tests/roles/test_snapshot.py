@@ -14,7 +14,7 @@ from tests.support.waiting import wait_applied, wait_until
 MESSAGES = DEFAULTS.snapshot_behind + 500
 
 
-def test_newcomer_gets_a_snapshot_and_has_the_whole_history(tmp_path, context):
+def test_new_server_installs_a_snapshot_and_serves_the_whole_history(tmp_path, context):
     with Cluster(tmp_path, "--data", tmp_path / "first", "--servers", "1") as cluster:
         with PlainClient(context, cluster.broker) as client:
             client.write("login", user="ana")
@@ -38,7 +38,7 @@ def test_newcomer_gets_a_snapshot_and_has_the_whole_history(tmp_path, context):
         assert file.execute("SELECT position FROM requests WHERE id = 'once'").fetchall() == [(first["index"],)]
 
 
-def test_server_with_a_damaged_table_says_so_and_has_the_whole_history(tmp_path, context):
+def test_server_rebuilds_a_corrupt_table_from_its_log_without_losing_history(tmp_path, context):
     flags = ("--data", tmp_path / "data", "--servers", "1", "--lang", "en")
     with Cluster(tmp_path, *flags) as cluster, PlainClient(context, cluster.broker) as client:
         client.write("login", user="ana")

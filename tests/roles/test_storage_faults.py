@@ -68,7 +68,7 @@ def test_server_is_killed_at_the_requested_point_of_a_write(faults, cut, steps):
     assert life(faults) == steps
 
 
-def test_kill_planned_for_a_write_is_not_triggered_by_a_send(faults):
+def test_crash_injected_into_a_disk_write_is_not_triggered_by_a_network_send(faults):
     faults.cut = "mid-batch"
     faults.after_send()
     assert life(faults) == ["stored", "first", "died"]

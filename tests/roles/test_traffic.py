@@ -28,7 +28,7 @@ def traffic(told):
 @pytest.mark.parametrize(
     "greeting", [Hello(promised=EPOCH_ZERO, last=0, nonce=1, name="d"), Join(name="d", address="at d")]
 )
-def test_non_voter_is_reported_under_the_name_that_it_sends(traffic, told, greeting):
+def test_journal_records_a_non_voter_under_the_name_in_its_greeting(traffic, told, greeting):
     traffic.from_peer(from_peer("d", greeting), was_handled=True)
     traffic.to_peer("r-d", FETCH, 40)
     traffic.to_peer("r-b", FETCH, 40)
@@ -41,12 +41,12 @@ def test_peer_is_reported_under_its_name_before_it_sends_a_message(traffic, told
     assert (told[0].peer, told[0].size) == ("d", 40)
 
 
-def test_ignored_message_does_not_rename_its_sender(traffic, told):
+def test_ignored_join_message_does_not_change_the_peer_name_in_the_journal(traffic, told):
     traffic.from_peer(from_peer("b", Join(name="x", address="")), was_handled=False)
     assert told[0].peer == "b"
 
 
-def test_request_to_the_reference_has_an_id_only_if_it_names_its_sender(traffic, told):
+def test_journal_gives_reference_requests_a_message_id_only_if_they_identify_the_sender(traffic, told):
     traffic.to_reference(Heartbeat("a"), 5)
     traffic.to_reference(ListServers(), 6)
     assert [bool(event.message) for event in told] == [True, False]

@@ -121,7 +121,7 @@ def test_repeated_message_is_delivered_once(publisher, view, reader):
     assert sum(line.startswith(b"geral ana: oi") for line in lines) == 1
 
 
-def test_an_announcement_is_passed_on_and_reported(publisher, view, reader):
+def test_view_forwards_and_records_coordinator_announcements(publisher, view, reader):
     events = view("text")
     socket = reader(VIEW, "servers")
     (line,) = hear(publisher, socket, write_announcement("s1", 1, 6, 8, 1.7e9))

@@ -50,26 +50,26 @@ ENDED = Truth(is_running=False)
         ("status line", "", "geral · coordinator s3 · 2/3 alive (s1 down) · epoch 2.s3", DEGRADED, WHOLE),
     ],
 )
-def test_statement_passes_only_if_it_is_true(view, subject, text, true_of, false_of):
+def test_screen_oracle_accepts_a_statement_only_if_it_matches_the_cluster_state(view, subject, text, true_of, false_of):
     said = [statement(view, subject, text)]
     assert judge(said, [true_of]) == []
     assert "is false" in judge(said, [false_of])[0]
     assert judge(said, [false_of, true_of]) == []
 
 
-def test_sentence_without_a_predicate_is_skipped_without_hiding_later_ones():
+def test_screen_oracle_skips_unrecognised_sentences_and_still_checks_later_ones():
     (finding,) = judge([statement("overview", "", "All is well. s1 is the coordinator.")], [WHOLE])
     assert finding.startswith("'s1 is the coordinator.' is false")
 
 
-def test_each_verdict_of_the_product_has_a_predicate():
+def test_screen_oracle_recognises_every_health_summary_sentence():
     """Without this, a new wording would leave the stories with nothing to judge."""
     lines = re.findall(r'"((?:The chat|It is not known) [^"]*)"', inspect.getsource(summary))
     assert len(lines) > 5
     assert [line for line in lines if not claims_in("", line.format(count=2, total=3, servers="servers"))] == []
 
 
-def test_two_coordinators_of_one_epoch_fail():
+def test_screen_oracle_detects_two_coordinators_shown_for_the_same_epoch():
     def said(*epochs):
         return [statement("/why", "", f"s{n} is the coordinator, in epoch {epoch}.") for n, epoch in enumerate(epochs)]
 
@@ -77,6 +77,6 @@ def test_two_coordinators_of_one_epoch_fail():
     assert not shared_epochs(said("2.s0", "2.s1"))
 
 
-def test_printed_advice_is_followed_and_must_work():
+def test_screen_oracle_extracts_a_suggested_command_and_checks_its_effect():
     (line,) = advised_commands("s1 was killed: type /restart s1 to start it again.")
     assert [promised_effect(line, DEGRADED)(truth) for truth in (WHOLE, DEGRADED)] == [True, False]

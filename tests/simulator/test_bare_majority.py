@@ -38,7 +38,7 @@ def promote(cluster, name):
 @pytest.mark.parametrize("others", list(itertools.combinations(("s2", "s3", "s4", "s5"), 2)), ids="+".join)
 @pytest.mark.parametrize("missed", [("s4", "s5"), ("s5",)], ids=["missed two", "missed one"])
 @pytest.mark.parametrize("has_reference", [True, False], ids=["reference", "no reference"])
-def test_server_that_was_down_while_the_cluster_grew_completes_a_majority(others, missed, has_reference):
+def test_server_that_missed_membership_changes_can_still_help_form_a_majority(others, missed, has_reference):
     cluster = SeededCluster(1, 3, profile=msgspec.structs.replace(QUIET, looks_up_peers=True))
     cluster.start()
     run_until(cluster, lambda: coordinator(cluster))

@@ -20,7 +20,7 @@ from coreto.wire.services import TEACHER
         ("disk s3, kill s1, proxy s2", "s3"),
     ],
 )
-def test_best_server_ends_up_as_coordinator(faults, coordinator):
+def test_least_impaired_server_becomes_coordinator(faults, coordinator):
     assert check_choice(0, 3, [Fault(*words.split()) for words in faults.split(",")]) == coordinator
 
 
@@ -28,24 +28,24 @@ def test_best_server_ends_up_as_coordinator(faults, coordinator):
 @pytest.mark.parametrize("first", [kind for kind in FAULT_KINDS if kind != "kill"])
 @pytest.mark.parametrize("second", FAULT_KINDS)
 @pytest.mark.parametrize("second_server", ["s1", "s2"])
-def test_pair_of_faults_leaves_a_good_coordinator(first, second, second_server):
+def test_cluster_settles_on_a_fast_coordinator_under_any_two_faults(first, second, second_server):
     assert check_choice(1, 3, [Fault(first, "s3"), Fault(second, second_server)])
 
 
-def test_check_notices_a_bad_coordinator():
+def test_simulator_detects_a_coordinator_much_slower_than_the_best_candidate():
     with pytest.raises(ViolationError, match=r"L7.* with s3, but"):
         check_choice(0, 3, [Fault("loss", "s3")], Settings(preempt=False))
 
 
 @pytest.mark.nightly("CI tests the comparison with the best coordinator")
-def test_check_notices_a_coordinator_that_is_slower_than_its_predecessor(monkeypatch):
+def test_simulator_detects_a_coordinator_slower_than_its_predecessor(monkeypatch):
     monkeypatch.setattr("coreto.simulator.best_coordinator.ObservedRun.measure_wait", lambda _run: 0.4)
     monkeypatch.setattr("coreto.simulator.best_coordinator._wait_under", lambda *_: 0.2)
     with pytest.raises(ViolationError, match=r"L7.* but 0.20 s with s3"):
         check_choice(0, 3, [Fault("disk", "s3")])
 
 
-def test_check_notices_lost_publications(monkeypatch):
+def test_simulator_detects_acknowledged_messages_that_were_never_published(monkeypatch):
     monkeypatch.setattr(ProxyOutage, "before_publishing", lambda _self, _now: None)
     with pytest.raises(ViolationError, match="L8"):
         check_choice(0, 3, [Fault("proxy", "s3")])
@@ -92,7 +92,7 @@ def test_message_hidden_before_the_handover_stays_hidden():
     assert hidden not in run.publications
 
 
-def test_restarted_proxy_gets_no_backlog():
+def test_messages_missed_while_the_proxy_was_down_are_not_republished():
     run = ObservedRun(0, 3)
     run.cluster.has_proxy = False
     missed = run.write(5)

@@ -27,7 +27,7 @@ def test_lasting_overload_causes_no_handover(seed, level):
     assert run.changes == 0
 
 
-def test_class_can_read_while_every_disk_is_slower_than_the_queue_limit():
+def test_reads_succeed_even_if_every_server_has_a_very_slow_disk():
     run = Crowd(0, 3)
     for name in run.cluster.servers:
         run.cluster.slow_down(name, "disk", 0.95)
@@ -39,13 +39,13 @@ def test_class_can_read_while_every_disk_is_slower_than_the_queue_limit():
     assert {read.code for read in run.client.operations[first : first + 100]} == {"ok"}
 
 
-def test_check_fails_if_a_turn_answers_every_read(monkeypatch):
+def test_load_test_detects_an_election_caused_by_unbounded_read_processing(monkeypatch):
     monkeypatch.setattr(read_queue, "SLICE_SECONDS_MIN", math.inf)
     with pytest.raises(ViolationError, match=r"L9.*changes the coordinator"):
         Crowd(0, 3).check_load(waves=3, level="linear")
 
 
-def test_check_fails_if_reads_stay_queued_until_the_broker_resends_them(monkeypatch):
+def test_load_test_detects_reads_queued_so_long_that_the_broker_resends_them(monkeypatch):
     monkeypatch.setattr(requests, "WAIT_SECONDS_MAX", 3.0)
     with pytest.raises(ViolationError, match="L9"):
         Crowd(0, 3).check_load(waves=3, level="linear")

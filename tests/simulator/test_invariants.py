@@ -52,18 +52,18 @@ def append_noop(disk, noop_epoch, lamport=1):
     disk.sync(Persist(1, (make_batch(4, noop_epoch, [entry(Noop(), lamport)], disk.batches[-1].chain),)))
 
 
-def test_different_entries_with_one_index_and_epoch_violate_i3(stage):
+def test_invariant_checker_detects_different_entries_with_the_same_index_and_epoch(stage):
     append_noop(stage.servers["s1"].disk, epoch(1, "s3"), lamport=100)
     with violates("I3", "another log"):
         append_noop(stage.servers["s2"].disk, epoch(1, "s3"), lamport=101)
 
 
-def test_truncating_a_committed_entry_violates_i5(stage):
+def test_invariant_checker_detects_truncation_of_a_committed_entry(stage):
     with violates("I5", "loses 3"):
         stage.servers["s1"].disk.sync(Persist(1, (TruncateFrom(3),)))
 
 
-def test_late_append_may_replace_a_committed_entry_outside_its_majority():
+def test_delayed_append_may_overwrite_a_committed_entry_on_a_server_outside_the_quorum():
     stage = play("""
         # Only s1 and s2 store x.
         stage 5 silent strict; elect s1; run 0.05; propose s1 x; sync s1; deliver s1 s2; sync s2
@@ -79,42 +79,42 @@ def test_late_append_may_replace_a_committed_entry_outside_its_majority():
     assert stage.servers["s2"].node.replica.commit_index == 4
 
 
-def test_decreasing_commit_index_violates_i5(stage):
+def test_invariant_checker_detects_a_decreasing_commit_index(stage):
     stage.servers["s1"].node.replica.commit_index = 1
     with violates("I5", "went back"):
         stage.tick(0.5)
 
 
-def test_decreasing_promise_violates_i6_even_if_the_log_does_not_change(stage):
+def test_invariant_checker_detects_a_decreasing_promised_epoch(stage):
     with violates("I6", "promised less"):
         stage.servers["s1"].disk.sync(Persist(1, meta=(("promised", tuple(EPOCH_ZERO)),)))
 
 
-def test_different_state_violates_i12(stage):
+def test_invariant_checker_detects_diverging_state_hashes(stage):
     stage.servers["s1"].node.chat.digest ^= 1
     with violates("I12", "another state"):
         stage.tick(0.5)
 
 
-def test_decreasing_epoch_violates_i13(stage):
+def test_invariant_checker_detects_a_decreasing_epoch_in_the_log(stage):
     with violates("I13", "epoch decreases"):
         append_noop(stage.servers["s1"].disk, epoch(1, "s2"))
 
 
-def test_decreasing_lamport_timestamp_violates_i13(stage):
+def test_invariant_checker_detects_a_decreasing_lamport_timestamp_in_the_log(stage):
     stage.servers["s3"].node.log.append(epoch(1, "s3"), [entry(Noop(), 1)])
     with violates("I13", "Lamport"):
         stage.run(0.5)
 
 
-def test_discarding_intact_tables_violates_i20(stage):
+def test_invariant_checker_detects_a_server_discarding_intact_tables(stage):
     with violates("I20", "intact"):
         stage.checkers_by_cluster[0].discarding(
             stage.servers["s1"].disk, SimpleNamespace(reason="damaged", table="users")
         )
 
 
-def test_copy_of_a_disk_keeps_its_voters():
+def test_simulated_disk_copy_keeps_the_current_voter_set():
     stage = play("stage 3; run 0.1; remove s1; run 0.1; copy s2")
     assert [voter.name for voter in stage.disk_copies["s2"].config().voters] == ["s2", "s3"]
 
@@ -122,21 +122,21 @@ def test_copy_of_a_disk_keeps_its_voters():
 # The step checks that no mutant of the search reaches first.
 
 
-def test_follower_that_commits_by_itself_violates_a6():
+def test_invariant_checker_detects_a_follower_committing_ahead_of_the_coordinator():
     stage = play("stage 3 strict; run 0.1; propose s3 x; deliver s3 s1")
     stage.servers["s1"].node.replica.commit_index = 3
     with violates("A6", "commits 3"):
         stage.tick(0.5)
 
 
-def test_promise_that_hides_entries_violates_p2():
+def test_invariant_checker_detects_a_promise_that_omits_stored_entries():
     stage = play("stage 3 strict; run 0.1; disconnect s1 s3; elect s2; sync s2; deliver s2 s1 prepare; sync s1")
     promise = Promise(epoch=epoch(2, "s2"), last=POSITION_ZERO, commit=0)
     with violates("P2", "has stored"):
         stage.checkers_by_cluster[0].sent(stage.servers["s1"].node, promise)
 
 
-def test_commit_after_a_newer_election_violates_i4():
+def test_invariant_checker_detects_a_new_coordinator_missing_a_committed_entry():
     with violates("I4", "the coordinator of .* lacks"):
         play("""
             stage 3 strict; run 0.1; propose s3 x; sync s3; drop
@@ -145,7 +145,7 @@ def test_commit_after_a_newer_election_violates_i4():
         """)
 
 
-def test_stale_linear_read_violates_i9(monkeypatch):
+def test_invariant_checker_detects_a_stale_linearizable_read(monkeypatch):
     monkeypatch.setattr("coreto.core.consensus.replica.Replica.is_read_confirmed", lambda *_: True)
     with violates("I9", "2 was committed"):
         play("""
@@ -154,7 +154,7 @@ def test_stale_linear_read_violates_i9(monkeypatch):
         """)
 
 
-def test_held_hello_delays_the_acknowledgement_until_it_is_delivered():
+def test_restarted_follower_gets_no_entries_until_its_hello_is_delivered():
     start = "stage 3 strict; run 0.1; crash s1; hold s1 all hello; restart s1; propose s3 x; run 0.01"
     assert play(start).servers["s1"].disk.last.index == 1
     assert play(f"{start}; deliver s1 s3 hello; run 0.2").servers["s1"].disk.last.index == 3
@@ -184,7 +184,7 @@ def last_success(simulation, service):
 
 
 @pytest.mark.parametrize(("code", "effects"), [("unknown", 2), ("ok", 0), ("no_quorum", 1)])
-def test_wrong_number_of_effects_violates_i8(finished, monkeypatch, code, effects):
+def test_invariant_checker_detects_a_write_applied_the_wrong_number_of_times(finished, monkeypatch, code, effects):
     write = replace(last_success(finished, "publish"), code=code)
     rows = [row for row in finished._stored_messages() if row.message == write.data["message"]]
     monkeypatch.setattr(finished, "operations", lambda: [write])
@@ -194,7 +194,7 @@ def test_wrong_number_of_effects_violates_i8(finished, monkeypatch, code, effect
 
 
 @pytest.mark.parametrize("is_direct", [False, True])
-def test_stale_read_violates_i9(finished, monkeypatch, is_direct):
+def test_invariant_checker_detects_a_read_that_misses_an_acknowledged_write(finished, monkeypatch, is_direct):
     read = last_success(finished, "history")
     monkeypatch.setattr(read, "is_direct", is_direct)
     monkeypatch.setitem(read.answer, "index", 1)
@@ -202,14 +202,14 @@ def test_stale_read_violates_i9(finished, monkeypatch, is_direct):
         finished._judge_reads()
 
 
-def test_uncommitted_publication_violates_i10(finished, stage):
+def test_invariant_checker_detects_publication_of_an_uncommitted_message(finished, stage):
     publication = finished.subscribers[0].delivered[-1]
     with violates("I10", "not committed"):
         stage.checkers_by_cluster[0].published(*write_publication(publication))
 
 
 @pytest.mark.parametrize("kept", [lambda seq: seq != 2, lambda seq: seq < 2], ids=["gap", "missing end"])
-def test_missed_message_violates_i10_and_i17(finished, monkeypatch, kept):
+def test_invariant_checker_detects_a_subscriber_missing_a_message(finished, monkeypatch, kept):
     subscriber = finished.subscribers[0]
     monkeypatch.setattr(subscriber, "delivered", [each for each in subscriber.delivered if kept(each.seq)])
     with violates("I10", "saw"):
@@ -218,13 +218,13 @@ def test_missed_message_violates_i10_and_i17(finished, monkeypatch, kept):
         finished._judge_chat()
 
 
-def test_forbidden_write_in_the_log_violates_i14(finished, monkeypatch):
+def test_invariant_checker_detects_a_logged_write_from_a_muted_user(finished, monkeypatch):
     monkeypatch.setattr(ChatModel, "forbids", lambda *_: {"muted"})
     with violates("I14", "in spite of"):
         finished._judge_chat()
 
 
-def test_refusal_without_a_decision_violates_i14(finished, monkeypatch):
+def test_invariant_checker_detects_a_write_refused_as_muted_when_nobody_was_muted(finished, monkeypatch):
     write = last_success(finished, "publish")
     monkeypatch.setattr(write, "code", "refused")
     monkeypatch.setattr(write, "answer", {"rule": "muted"})
@@ -232,7 +232,7 @@ def test_refusal_without_a_decision_violates_i14(finished, monkeypatch):
         finished._judge_chat()
 
 
-def test_publishing_a_hidden_text_violates_i15(finished, monkeypatch):
+def test_invariant_checker_detects_publication_of_a_hidden_message(finished, monkeypatch):
     monkeypatch.setattr(finished, "operations", list)
     monkeypatch.setattr(ChatModel, "text_at", lambda *_: "hidden")
     with violates("I15", "is published"):
@@ -253,13 +253,15 @@ ROW = {"seq": 1, "index": 1, "message": "invented"}
         ("search", "messages", [ROW]),
     ],
 )
-def test_wrong_reply_violates_i16(finished, monkeypatch, service, field, value):
+def test_invariant_checker_detects_a_reply_that_differs_from_the_chat_model(
+    finished, monkeypatch, service, field, value
+):
     monkeypatch.setitem(last_success(finished, service).answer, field, value)
     with violates("I16", "invented"):
         finished._judge_chat()
 
 
-def test_unnoticed_table_damage_violates_i20(finished, monkeypatch):
+def test_invariant_checker_detects_unnoticed_table_corruption(finished, monkeypatch):
     monkeypatch.setattr(finished.cluster.checkers, "with_damaged_tables", {finished.cluster.servers["s1"].disk})
     with violates("I20", "not noticed"):
         finished._judge_tables()
@@ -268,7 +270,7 @@ def test_unnoticed_table_damage_violates_i20(finished, monkeypatch):
 # Liveness.
 
 
-def test_each_sign_of_an_unrecovered_cluster_violates_l1(finished, monkeypatch):
+def test_liveness_checker_detects_a_cluster_that_does_not_recover_after_faults(finished, monkeypatch):
     client = finished.plain[0]
     coordinator = next(node.replica for node in finished._nodes() if node.replica.is_established)
     for subject, field, value, text in [
@@ -281,7 +283,7 @@ def test_each_sign_of_an_unrecovered_cluster_violates_l1(finished, monkeypatch):
             finished._judge_liveness(client)
 
 
-def test_highest_rank_that_stays_a_follower_violates_l2(finished, monkeypatch):
+def test_liveness_checker_detects_that_the_highest_ranked_server_never_becomes_coordinator(finished, monkeypatch):
     follower = next(node for node in finished._nodes() if not node.replica.is_established)
     monkeypatch.setattr(follower.election, "rank", 99)
     monkeypatch.setattr("coreto.simulator.run.HANDOVER_MAX", 0)
@@ -289,7 +291,7 @@ def test_highest_rank_that_stays_a_follower_violates_l2(finished, monkeypatch):
         finished._judge_handover()
 
 
-def test_only_a_needless_candidacy_violates_l3():
+def test_liveness_checker_detects_an_election_started_without_a_failure():
     run = LastingFaults(0, 3)
     run.check_no_fault(12)
     run.cluster.servers["s1"].elect()
@@ -297,7 +299,7 @@ def test_only_a_needless_candidacy_violates_l3():
         run.check_no_fault(1)
 
 
-def test_majority_that_does_not_commit_in_time_violates_l4(monkeypatch):
+def test_liveness_checker_detects_a_majority_that_does_not_commit_in_time(monkeypatch):
     run = LastingFaults(0, 3)
     monkeypatch.setattr(SlowLinkCheck, "_time_limit", lambda *_: 0.01)
     with violates("L4", "nothing was committed"):
@@ -305,7 +307,7 @@ def test_majority_that_does_not_commit_in_time_violates_l4(monkeypatch):
 
 
 @pytest.mark.nightly("simulates half a minute")
-def test_too_many_coordinator_changes_violate_l5():
+def test_liveness_checker_detects_too_many_coordinator_changes():
     run = LastingFaults(2, 3)
     run.cluster.checkers.coordinators += 3
     with violates("L5", "coordinator changes"):
@@ -313,7 +315,7 @@ def test_too_many_coordinator_changes_violate_l5():
 
 
 @pytest.mark.nightly("simulates half a minute")
-def test_coordinator_change_under_a_harmless_fault_violates_l6():
+def test_liveness_checker_detects_a_coordinator_change_during_a_harmless_fault():
     run = LastingFaults(0, 3)
     run.cluster.servers["s1"].elect()
     with violates("L6", "coordinator changes"):

@@ -75,7 +75,7 @@ def messages_of(server):
     return server.node.chat.tables.scan("messages", (), limit=10 * MESSAGES)
 
 
-def test_slow_link_carries_only_the_log():
+def test_server_on_a_slow_link_catches_up_from_the_log_without_a_snapshot():
     lab = Lab()
     lab.slow_down()
     lab.s1.start()
@@ -83,19 +83,19 @@ def test_slow_link_carries_only_the_log():
     assert (len(messages_of(lab.s1)), lab.steps, lab.parts) == (MESSAGES, [], {})
 
 
-def test_link_that_becomes_slow_carries_each_part_once():
+def test_snapshot_chunks_are_not_resent_when_the_link_slows_down():
     lab = Lab()
     lab.slow_down_in_a_snapshot()
     assert (lab.steps, set(lab.parts.values())) == ([("begun", "s3"), ("installed", "s3")], {1})
 
 
-def test_simulator_detects_a_sender_that_resends_a_part_for_every_request(monkeypatch):
+def test_simulator_detects_needlessly_resent_snapshot_chunks(monkeypatch):
     monkeypatch.setattr(Transfer, "losses", property(lambda self: -1, lambda self, value: None), raising=False)
     with pytest.raises(ViolationError, match="I21"):
         Lab().slow_down_in_a_snapshot()
 
 
-def test_sender_that_became_a_voter_late_in_the_log_is_named():
+def test_snapshot_progress_shows_the_name_of_a_recently_promoted_sender():
     lab = Lab()
     lab.add_server().start()
     lab.write(MESSAGES)
@@ -119,7 +119,7 @@ def test_sender_with_a_damaged_row_repairs_itself_instead_of_passing_it_on(value
 
 
 @pytest.mark.parametrize("wrong", ["s2", "s3"], ids=["the third server", "the source"])
-def test_only_the_server_with_a_wrong_state_halts_after_a_snapshot(monkeypatch, wrong):
+def test_only_the_server_with_corrupt_state_halts_after_a_snapshot_transfer(monkeypatch, wrong):
     monkeypatch.setattr(state_hashes, "HASH_INTERVAL", MESSAGES + 50)
     monkeypatch.setattr(Checkers, "installed", lambda self, disk: None)
     monkeypatch.setattr(Checkers, "started", started_without_comparing)
@@ -137,7 +137,7 @@ def started_without_comparing(checkers, node, started=Checkers.started):
     checkers.garbled(node.identity.name)
 
 
-def test_snapshot_copy_counts_again_once_peers_confirm_its_state(monkeypatch):
+def test_installed_snapshot_is_unverified_until_peers_confirm_its_state_hash(monkeypatch):
     monkeypatch.setattr(state_hashes, "HASH_INTERVAL", 50)
     lab = Lab()
     lab.s1.start()

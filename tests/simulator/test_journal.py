@@ -40,7 +40,7 @@ def test_every_received_message_was_sent_before(recorded):
     assert max(Counter(event.id for event in recorded[1]).values()) == 1
 
 
-def test_monitor_of_real_clusters_accepts_the_journal_of_a_seed(recorded):
+def test_runtime_monitor_finds_no_violation_in_a_simulated_journal(recorded):
     violations = []
     monitor = Monitor(violations.append)
     for event in recorded[1]:
@@ -49,7 +49,7 @@ def test_monitor_of_real_clusters_accepts_the_journal_of_a_seed(recorded):
 
 
 @pytest.mark.nightly("draws and exports a long journal; CI records that of a script")
-def test_journal_of_a_seed_can_be_drawn_and_exported(tmp_path):
+def test_journal_of_a_simulated_run_can_be_drawn_and_exported(tmp_path):
     journal = tmp_path / "seed.jsonl"
     finished = run("simulate", "--seeds", "7", "--journal", journal, "--lang", "en")
     assert (finished.returncode, f"coreto open {journal}" in finished.stderr) == (0, True)
@@ -57,12 +57,12 @@ def test_journal_of_a_seed_can_be_drawn_and_exported(tmp_path):
     assert run("export", "page", journal, "--output", tmp_path / "seed.html").returncode == 0
 
 
-def test_journal_of_several_seeds_is_refused_before_a_file_is_made(tmp_path):
+def test_simulate_command_refuses_to_write_one_journal_for_several_seeds(tmp_path):
     finished = run("simulate", "--seeds", "3-4", "--journal", tmp_path / "seed.jsonl", "--lang", "en")
     assert (finished.returncode, "--seeds 3" in finished.stderr, list(tmp_path.iterdir())) == (2, True, [])
 
 
-def test_failing_seed_prints_a_command_whose_journal_ends_with_the_violation(tmp_path, monkeypatch, capsys):
+def test_failing_simulation_prints_a_command_that_records_the_violation_in_a_journal(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("coreto.simulator.shrink.RUNS_MAX", 1)
     with without("D1 for acks"):
@@ -83,7 +83,7 @@ def test_failing_seed_prints_a_command_whose_journal_ends_with_the_violation(tmp
     ],
     ids=["plain", "notepad", "web page"],
 )
-def test_script_of_a_user_is_played_and_recorded(saved, tmp_path):
+def test_play_command_runs_a_custom_script_and_records_a_journal(saved, tmp_path):
     (tmp_path / "mine.txt").write_bytes(saved)
     finished = run("play", tmp_path / "mine.txt", "--to-the-end", "--journal", tmp_path / "mine.jsonl", "--lang", "en")
     assert finished.returncode == 0, finished

@@ -54,7 +54,7 @@ def test_harmless_conditions_cause_no_handover(case):
     assert run.coordinator == "s3"
 
 
-def test_without_handovers_the_chat_stays_slow_and_the_check_reports_it():
+def test_simulator_reports_slow_writes_if_handovers_are_disabled():
     run = LastingFaults(2, 3, Settings(preempt=False))
     with pytest.raises(ViolationError, match=r"L5.*a write takes"):
         run.check_slow_server()
@@ -62,7 +62,7 @@ def test_without_handovers_the_chat_stays_slow_and_the_check_reports_it():
 
 
 @pytest.mark.parametrize("part", SLOW_PARTS)
-def test_one_message_triggers_a_handover_with_the_correct_cause(part):
+def test_single_slow_write_triggers_a_handover_with_the_correct_cause(part):
     run = LastingFaults(0, 3)
     run.cluster.slow_down("s3", part, 0.6)
     run.write(0.1)
@@ -71,7 +71,7 @@ def test_one_message_triggers_a_handover_with_the_correct_cause(part):
 
 
 @pytest.mark.parametrize("part", ["proxy", "processor"])
-def test_no_server_reports_a_cause_that_ended_three_seconds_ago(part):
+def test_unfitness_reports_clear_within_three_seconds_after_the_fault_ends(part):
     run = LastingFaults(0, 3)
     run.cluster.without_proxy = {"s3"} if part == "proxy" else set()
     run.cluster.slow_down("s3", "processor", 0.3 if part == "processor" else 0.0)
@@ -130,7 +130,7 @@ def test_server_restarted_with_a_slow_disk_does_not_take_over_an_idle_chat():
     assert (run.coordinator, run.changes) == ("s2", 1)
 
 
-def test_healthy_cluster_sends_no_pings_also_after_a_hiccup():
+def test_servers_stop_sending_pings_once_a_brief_slowdown_is_over():
     run = LastingFaults(0, 3)
     kinds = watch_messages(run)
     run.cluster.slow_down("s3", "disk", 0.6)
@@ -143,7 +143,7 @@ def test_healthy_cluster_sends_no_pings_also_after_a_hiccup():
     assert Ping not in kinds
 
 
-def test_idle_healthy_cluster_gets_nothing_from_the_broker():
+def test_broker_sends_nothing_to_the_servers_of_an_idle_healthy_cluster():
     run = LastingFaults(0, 3)
     sent = []
     run.cluster.send_server = lambda _link, message: sent.append(message)
@@ -155,7 +155,7 @@ def test_idle_healthy_cluster_gets_nothing_from_the_broker():
 @pytest.mark.parametrize(
     ("part", "names"), [("disk", "s1 s2"), ("disk", "s1 s2 s3"), ("links", "s1 s2 s3"), ("links", "broker")]
 )
-def test_slowness_that_no_handover_can_fix_is_reported_with_its_cause_until_it_ends(part, names):
+def test_slowdown_that_a_handover_cannot_fix_is_reported_until_it_ends(part, names):
     run = LastingFaults(0, 3)
 
     def report_after_slowing(seconds):
@@ -171,7 +171,7 @@ def test_slowness_that_no_handover_can_fix_is_reported_with_its_cause_until_it_e
 
 
 @pytest.mark.parametrize(("links", "disk"), [(0.1, 0.04), (0.3, 0.1), pytest.param(0.3, 0.0, marks=FURTHER)])
-def test_estimate_matches_the_measured_wait(links, disk):
+def test_estimated_write_latency_matches_the_measured_latency(links, disk):
     run = LastingFaults(0, 3)
     for name in run.cluster.servers:
         run.cluster.slow_down(name, "links", links)
@@ -181,7 +181,7 @@ def test_estimate_matches_the_measured_wait(links, disk):
     assert report["seconds"] == pytest.approx(latency, rel=0.1)
 
 
-def test_estimate_for_another_coordinator_matches_a_real_write_on_a_slow_network():
+def test_latency_estimate_for_an_alternative_coordinator_matches_the_measured_latency():
     run = LastingFaults(0, 3)
     for name in ("s2", "s3"):  # s1 shares the broker's machine
         run.cluster.slow_down(name, "links", 0.22)
@@ -193,7 +193,7 @@ def test_estimate_for_another_coordinator_matches_a_real_write_on_a_slow_network
 
 
 @pytest.mark.parametrize("is_dead", [True, False])
-def test_bad_broker_causes_no_handover_if_a_voter_does_not_report_its_link(is_dead):
+def test_slow_or_dead_broker_causes_no_handover_if_a_voter_runs_an_older_version(is_dead):
     def as_release_10(source, _target, message):
         if source != "s1" or not isinstance(message, Ping):
             return message
@@ -210,7 +210,7 @@ def test_bad_broker_causes_no_handover_if_a_voter_does_not_report_its_link(is_de
     assert (run.changes, causes(run)) == (0, {})
 
 
-def test_with_an_older_voter_only_rank_decides_and_no_pings_are_sent():
+def test_slow_coordinator_is_not_replaced_if_a_voter_is_too_old_to_report_latency():
     def as_older(source, _target, message):
         is_older = source == "s1" and isinstance(message, AppendAccepted)
         return msgspec.structs.replace(message, measures=False) if is_older else message

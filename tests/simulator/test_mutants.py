@@ -38,5 +38,5 @@ def test_simulator_finds_a_violation_when_a_protocol_rule_is_removed(rule, recor
         record_property(rule, f"begin its seeds in FOUND_BY at {found}")
 
 
-def test_table_of_seeds_contains_only_existing_rules():
+def test_mutant_seed_table_refers_only_to_existing_protocol_rules():
     assert FOUND_BY.keys() <= RULES.keys()

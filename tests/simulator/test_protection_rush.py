@@ -140,7 +140,7 @@ def hold_every_write_on(monkeypatch, old_servers):
 
 @pytest.mark.parametrize("old_servers", [(), ("s3",), ("s1", "s2")], ids=["new", "one old", "two old"])
 @pytest.mark.parametrize("seed", range(repetitions(1)))
-def test_competing_name_claims_break_no_rule_across_elections(small_limits, monkeypatch, seed, old_servers):
+def test_concurrent_name_claims_across_elections_violate_no_invariant(small_limits, monkeypatch, seed, old_servers):
     hold_every_write_on(monkeypatch, old_servers)
     cluster, code_hashes = run_rush(seed)
     kinds = [entry.body.kind for entry in cluster.checkers.entries.values() if isinstance(entry.body, Command)]
@@ -177,7 +177,9 @@ MUTANTS = {
 
 
 @pytest.mark.parametrize("mutant", MUTANTS)
-def test_removing_a_conflict_rule_breaks_a_guarantee(small_limits, monkeypatch, mutant, record_property):
+def test_disabling_any_name_conflict_check_causes_an_invariant_violation(
+    small_limits, monkeypatch, mutant, record_property
+):
     owner, name, replacement, guarantee, first_seed = MUTANTS[mutant]
     monkeypatch.setattr(owner, name, replacement)
     seed = next((seed for seed in range(first_seed, first_seed + 100) if guarantee in rules_broken_by(seed)), None)
@@ -205,7 +207,7 @@ def rules_broken_by_taking_a_name_back():
     return broken_rules(cluster.checkers.entries, {})
 
 
-def test_name_being_reclaimed_counts_for_its_owners_computer(small_limits, monkeypatch):
+def test_name_being_reclaimed_counts_towards_the_per_computer_name_limit(small_limits, monkeypatch):
     assert rules_broken_by_taking_a_name_back() == set()
     monkeypatch.setattr(PendingProtections, "_may_change_hands", never)
     assert rules_broken_by_taking_a_name_back() == {"computer limit"}
@@ -226,7 +228,7 @@ def seconds_to_log_in(service, *, machines):
 
 
 @pytest.mark.parametrize(("machines", "protected_count"), [(100, 100), (1, 10)])
-def test_protected_logins_of_a_class_share_commits(machines, protected_count):
+def test_mass_login_with_name_protection_takes_less_than_twice_as_long_as_without(machines, protected_count):
     unprotected_seconds, _count = seconds_to_log_in("login", machines=machines)
     seconds, count = seconds_to_log_in("protect", machines=machines)
     assert count == protected_count

@@ -40,7 +40,7 @@ def deliver_in_order(game):
 
 
 @every_puzzle
-def test_solution_causes_a_violation_that_the_rule_prevents(puzzle):
+def test_puzzle_solution_causes_a_violation_only_while_the_safety_rule_is_disabled(puzzle):
     game = played(puzzle.name, puzzle.solution)
     *before, last = with_rule(puzzle, game)
     kinds = [message.content.kind for message in last.messages]
@@ -50,7 +50,7 @@ def test_solution_causes_a_violation_that_the_rule_prevents(puzzle):
 
 
 @every_puzzle
-def test_waiting_or_delivering_in_order_does_not_win(puzzle):
+def test_puzzle_cannot_be_won_by_just_waiting_or_delivering_messages_in_order(puzzle):
     assert played(puzzle.name, ["wait"] * 10).boards[-1].harm is None
     board = deliver_in_order(PuzzleGame(puzzle))
     assert board.harm is None
@@ -58,13 +58,13 @@ def test_waiting_or_delivering_in_order_does_not_win(puzzle):
 
 
 @every_puzzle
-def test_random_games_with_the_rule_never_win(puzzle):
+def test_random_moves_never_win_a_puzzle_while_its_safety_rule_is_enabled(puzzle):
     for seed in range(repetitions(5)):
         assert random_game(puzzle, seed, lacks_rule=False).boards[-1].harm is None, seed
 
 
 @every_puzzle
-def test_web_interface_describes_every_event_in_random_games_without_the_rule(puzzle):
+def test_web_interface_has_a_description_for_every_event_in_random_puzzle_games(puzzle):
     texts = text_of("texts/board.js")
     for seed in range(repetitions(3)):
         boards = random_game(puzzle, seed, lacks_rule=True).boards
@@ -89,21 +89,21 @@ def test_web_interface_describes_every_event_in_random_games_without_the_rule(pu
         ),
     ],
 )
-def test_alternative_solution_also_wins(name, moves, harm):
+def test_puzzle_can_also_be_won_with_an_alternative_solution(name, moves, harm):
     assert deliver_in_order(played(name, moves.split(", "))).harm.kind == harm
 
 
-def test_waiting_message_keeps_its_key():
+def test_undelivered_puzzle_message_keeps_its_keyboard_shortcut():
     board = played("broken-promise", ["deliver s2 s1 prepare", "deliver s3 s1 append"]).boards[-1]
     assert {one.content.kind: one.slot for one in board.messages} == {"ack": 0, "promise": 1}
 
 
-def test_figure_8_begins_with_the_epochs_that_its_texts_name():
+def test_raft_figure_8_puzzle_starts_with_the_expected_log_epochs():
     servers = played("majority-is-not-enough", []).boards[0].servers
     assert [[tile.epoch for tile in server.log] for server in servers] == [[1], [1, 2], [1, 1, 3]]
 
 
-def test_interleaved_games_get_the_same_boards_as_separate_ones():
+def test_interleaved_puzzle_games_do_not_affect_each_other():
     alone = {name: played(name, puzzle.solution).boards for name, puzzle in puzzles().items()}
     games = PuzzleGames()
     for count in [*range(14), 2, 3]:
@@ -148,7 +148,7 @@ def test_puzzle_progress_and_lesson_progress_do_not_overwrite_each_other(tmp_pat
     assert progress.solved == ("puzzle/pizza-twice", "puzzle/broken-promise")
 
 
-def test_two_winners_with_the_same_counter_have_different_epochs():
+def test_two_election_winners_with_the_same_epoch_number_have_distinct_epochs():
     moves = "crash s3, wait, restart s3, deliver s2 s1 prepare, deliver s3 s1 prepare, "
     moves += "deliver s1 s2 promise, deliver s1 s3 promise"
     _s1, s2, s3 = played("majority-of-one", moves.split(", ")).boards[-1].servers
@@ -158,7 +158,7 @@ def test_two_winners_with_the_same_counter_have_different_epochs():
     ]
 
 
-def test_old_coordinator_missing_a_confirmed_message_is_explained_as_harmless():
+def test_puzzle_explains_that_a_deposed_coordinator_missing_a_message_is_harmless():
     moves = "cut s1 s3, cut s2 s3, wait, deliver s2 s1 prepare, deliver s1 s2 promise, deliver s2 s1 append, "
     moves += "deliver s1 s2 ack, write s2, deliver ana s2 request, deliver s2 s1 append, deliver s1 s2 ack, "
     moves += "deliver s2 ana confirmed"
@@ -166,7 +166,7 @@ def test_old_coordinator_missing_a_confirmed_message_is_explained_as_harmless():
     assert (board.harm, board.outlook) == (None, Note("outdated", "s3", "samba"))
 
 
-def test_figure_8_is_lost_only_once_a_majority_has_the_noop():
+def test_raft_figure_8_puzzle_is_declared_unwinnable_only_once_a_majority_has_the_noop():
     puzzle = puzzles()["majority-is-not-enough"]
     assert not any(board.outlook for board in played(puzzle.name, puzzle.solution).boards)
     assert played(puzzle.name, ["deliver s3 s1 append"] * 2).boards[-1].outlook == Note("safe", about="pizza")
@@ -176,7 +176,7 @@ def test_figure_8_is_lost_only_once_a_majority_has_the_noop():
         assert boards[-1].harm is None or boards[-1].harm.text not in safe_texts, seed
 
 
-def test_explanation_of_the_difference_appears_only_for_games_like_the_solution():
+def test_puzzle_distinguishes_the_standard_solution_from_other_ways_to_win():
     solution = puzzles()["majority-of-one"].solution
     other_win = ("cut s1 s3", "cut s2 s3", "wait", "deliver ana s3 request", "deliver s3 ana confirmed", *solution[-4:])
     answers = [PuzzleGames().answer("majority-of-one", moves, 0) for moves in (solution, other_win)]
@@ -184,7 +184,7 @@ def test_explanation_of_the_difference_appears_only_for_games_like_the_solution(
 
 
 @every_puzzle
-def test_continuing_a_won_game_with_the_rule_keeps_every_confirmed_message(puzzle):
+def test_replaying_a_won_puzzle_with_the_safety_rule_enabled_loses_no_confirmed_message(puzzle):
     games = PuzzleGames()
     sequel = games.answer(puzzle.name, puzzle.solution, 0)["sequel"]
     board = games.answer(puzzle.name, tuple(sequel), 0, has_rule=True)["boards"][-1]

@@ -88,7 +88,7 @@ def test_script_produces_the_same_output_when_it_is_run_again():
     assert run_script(once) == once
 
 
-def test_no_message_arrives_without_a_command():
+def test_simulator_script_delivers_no_messages_until_told_to():
     assert shown("stage 1 silent\nshow s1") == ["s1 is follower, promised 0, log empty, disk 0, commit 0"]
     asked = shown("stage 3\nshow links")
     assert len(asked) == 6
@@ -140,7 +140,7 @@ def test_server_of_higher_rank_takes_over_only_at_the_next_election_if_preemptio
     run_script(text + "crash s2\nrun 3\nexpect coordinator s3")
 
 
-def test_hello_messages_arrive_after_all_servers_have_started():
+def test_restart_all_command_starts_every_server_before_delivering_hello_messages():
     text = run_script("stage 3\nrun 1\ncrash all\ncut s1 s2\ncut s3 s2\nrestart all\n")
     assert "s3 starts a pre-vote: it has not heard from a coordinator" in text
     assert "s2 starts a pre-vote" not in text
@@ -175,7 +175,7 @@ def test_membership_command_prints_the_voters_or_the_refusal():
     assert shown(text + "promote s4 at s1") == ["operator: promote bad_request, not_coordinator"]
 
 
-def test_fill_command_prints_nothing():
+def test_script_fill_command_appends_entries_without_printing_them():
     assert run_script("stage 3\nrun 1\nfill s3 30\nrun 1\nexpect s1 commit 32").count("u1") == 0
 
 

@@ -37,7 +37,7 @@ def test_removed_rule_applies_again_after_the_lesson(game):
     assert finish(game).broken is None
 
 
-def test_repeated_step_shows_the_same_state(game):
+def test_stepping_back_and_forward_in_a_script_shows_the_same_state(game):
     for _ in range(6):
         game.next()
     before = list(game.steps)
@@ -46,7 +46,7 @@ def test_repeated_step_shows_the_same_state(game):
     assert game.next() == before[-1]
 
 
-def test_command_of_the_player_can_be_undone(game):
+def test_manual_command_in_the_script_player_can_be_undone(game):
     game.next()
     game.next()
     assert game.do("crash s1").servers[0].role == "down"

@@ -37,7 +37,7 @@ def head(pattern: re.Pattern[str], path: Path) -> str:
 
 
 @pytest.mark.parametrize("path", marked(FILES, LONGEST, only=["M3-replaced-after-ten-minutes"], name=stem), ids=stem)
-def test_script_produces_its_stored_output(path, request):
+def test_protocol_script_output_matches_its_golden_file(path, request):
     text = path.read_text("utf-8")
     shown = run_script(text)
     if request.config.getoption("--regenerate"):
@@ -55,15 +55,15 @@ def test_script_fails_when_its_protocol_rule_is_removed(path):
 
 @pytest.mark.nightly("repeats every script; in CI, the search covers the step checks")
 @pytest.mark.parametrize("path", FILES, ids=stem)
-def test_script_passes_the_step_checks(path):
+def test_protocol_script_also_passes_in_strict_mode(path):
     strict = re.sub(r"^stage .*", r"\g<0> strict", path.read_text("utf-8"), flags=re.MULTILINE)
     assert run_script(strict) == strict
 
 
-def test_every_scenario_has_a_script():
+def test_every_design_scenario_has_a_protocol_script():
     assert {path.stem.partition("-")[0] for path in FILES} >= {f"S{number:02}" for number in SCENARIOS}
 
 
-def test_every_removable_rule_is_covered_by_a_seed_or_a_script():
+def test_every_protocol_rule_mutant_is_caught_by_a_seed_script_or_puzzle():
     of_puzzles = {puzzle.removal for puzzle in puzzles().values()}
     assert RULES.keys() == FOUND_BY.keys() | FIRST_SEEDS.keys() | of_puzzles | {head(MUTATION, path) for path in FILES}

@@ -68,7 +68,7 @@ def test_candidate_on_a_slow_link_fetches_each_entry_once():
 
 
 @pytest.mark.usefixtures("highest_rank_lags")
-def test_candidate_is_elected_although_its_voter_sends_only_large_messages():
+def test_candidate_on_a_slow_link_is_elected_even_if_a_voter_sends_only_large_messages():
     """So does a voter of release 0.5.0. At 2 Mbit/s such a message takes longer than the candidate waits at first."""
     cluster = CountingCluster()
     with without("R3 messages fit the link"):

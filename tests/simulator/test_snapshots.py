@@ -14,12 +14,12 @@ def simulation(seed):
 
 
 @pytest.mark.parametrize("seed", range(repetitions(2)))
-def test_no_invariant_is_violated(seed):
+def test_random_run_with_snapshots_violates_no_invariant(seed):
     run = simulation(seed)
     assert run.violation() == ""
     assert run.cluster.checkers.snapshots > 0
 
 
-def test_simulator_notices_a_sender_that_leaves_out_changed_rows(monkeypatch):
+def test_simulator_detects_a_snapshot_that_omits_changed_rows(monkeypatch):
     monkeypatch.setattr(Tables, "track", lambda self: _no_changes())
     assert any(simulation(seed).violation().startswith("I19") for seed in range(20))

@@ -42,7 +42,7 @@ def verify(folder, definitions, optimization):
 
 
 @pytest.mark.parametrize("bounds", SAFE_BOUNDS)
-def test_model_is_safe_in_every_state(tmp_path, bounds, record_property):
+def test_spin_model_checker_finds_no_safety_violation(tmp_path, bounds, record_property):
     report = verify(tmp_path, bounds, "-O1")
     assert "errors: 0" in report
     assert not re.search("not completed|too small|MEMLIM", report)
@@ -50,7 +50,7 @@ def test_model_is_safe_in_every_state(tmp_path, bounds, record_property):
 
 
 @pytest.mark.parametrize("rule", re.findall(r"^#define ([A-Z]\d\w*) ", MODEL.read_text("utf-8"), re.MULTILINE))
-def test_model_is_unsafe_without_a_rule(tmp_path, rule):
+def test_spin_model_checker_finds_a_violation_when_a_protocol_rule_is_removed(tmp_path, rule):
     report = verify(tmp_path, f"{BROKEN_WITHOUT[rule]} WITHOUT={rule}", "-O0")
     assert "assertion violated" in report
     assert "invalid array index" not in report

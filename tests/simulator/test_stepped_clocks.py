@@ -21,12 +21,12 @@ def test_each_machine_clock_ticks_independently_and_timers_never_fire_early():
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_lab_with_stepped_clocks_raises_no_alarm(seed):
+def test_coarse_clocks_cause_no_false_clock_sync_violations(seed):
     rounds, alarms = run_lab(seed, 120.0)
     assert (rounds > 20, alarms) == (True, [])
 
 
-def test_error_bound_that_ignores_clock_ticks_raises_an_alarm(monkeypatch):
+def test_ignoring_clock_resolution_in_the_error_bound_causes_false_violations(monkeypatch):
     monkeypatch.setattr(ClockPoll, "error", property(lambda poll: poll.round_trip / 2 + 0.001))
     assert any(run_lab(seed)[1] for seed in range(10))
 

@@ -16,7 +16,7 @@ def violation(seed):
 
 
 @pytest.mark.parametrize("seed", range(repetitions(1)))
-def test_random_run_with_a_stream_violates_no_invariant(seed):
+def test_random_run_with_the_log_in_nats_violates_no_invariant(seed):
     assert violation(seed) == ""
 
 

@@ -21,11 +21,11 @@ REMOVED = {
 
 
 @pytest.mark.parametrize("seeds", split_seeds(100, 500))
-def test_every_lab_ends_with_one_first_machine_and_one_teacher(seeds):
+def test_takeover_simulation_always_ends_with_one_first_machine_and_one_teacher(seeds):
     assert {seed: broken for seed in seeds if (broken := Lab(seed).run())} == {}
 
 
 @pytest.mark.parametrize("rule", REMOVED)
-def test_simulator_finds_a_violation_when_a_rule_is_removed(rule, monkeypatch):
+def test_takeover_simulation_finds_a_violation_when_a_protocol_rule_is_removed(rule, monkeypatch):
     monkeypatch.setattr(*REMOVED[rule])
     assert any(Lab(seed).run() for seed in range(100))

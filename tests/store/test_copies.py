@@ -127,7 +127,7 @@ def test_write_to_a_full_disk_gives_an_error_that_says_so(old):
         fill()
 
 
-def test_survey_of_a_folder_without_a_server_returns_none(tmp_path):
+def test_summary_of_a_folder_without_server_data_is_none(tmp_path):
     assert summarize_file(tmp_path) is None
     ServerStore(tmp_path).close()
     assert summarize_file(tmp_path) is None

@@ -91,7 +91,7 @@ def test_row_with_damage_in_any_column_is_reported_as_a_damaged_range(make, firs
 @pytest.mark.parametrize("junk", [None, 1.5, "text", b"\xff", -1, 2**62])
 @pytest.mark.parametrize("column", COLUMNS)
 @pytest.mark.parametrize("end", [True, False])
-def test_damaged_row_can_be_read_whatever_its_values(make, column, junk, end):
+def test_damage_scan_tolerates_arbitrary_values_in_a_corrupt_row(make, column, junk, end):
     disk = make(3, 1, 4)
     disk.spoil(5, column, lambda _: junk)
     if not end:
@@ -149,7 +149,7 @@ def test_truncated_log_does_not_count_as_damage(make, cut, end):
     assert disk.log._recorded_end().next_index == end + 1
 
 
-def test_last_rows_are_verified_without_the_others(make):
+def test_tail_only_verification_ignores_damage_in_earlier_rows(make):
     disk = make(*[2] * (TAIL_ROWS + 5))
     disk.spoil(1)
     assert disk.log.damages(tail_only=True) == ()
@@ -263,7 +263,7 @@ def test_rest_of_a_partly_repaired_range_still_counts_as_damaged(make):
     assert texts(disk.log) == numbered(8)
 
 
-def test_repaired_part_of_the_tail_does_not_hide_other_damage(make):
+def test_partial_repair_of_the_log_tail_still_reports_the_remaining_damage(make):
     disk = make(3, 3)
     disk.lose(4)
     disk.log.write((), (mend(disk, 4, 5),))
@@ -306,7 +306,7 @@ def test_entries_after_a_replaced_row_are_removed_in_the_same_write(make, spoile
     assert texts(disk.log) == [*numbered(3), *["theirs"] * count]
 
 
-def test_repaired_configuration_applies_again(make):
+def test_repairing_a_lost_membership_entry_restores_its_configuration(make):
     disk = make(1)
     config = after(disk.batches[0], [config_entry("s1", "s2")])
     disk.log.write((config, after(config, [entry("more")])))

@@ -56,7 +56,7 @@ def test_opening_an_existing_file_does_not_create_its_tables_again(path):
         assert connection.execute("SELECT name FROM things").fetchall() == [("one",)]
 
 
-def test_commit_returns_after_the_sync(path):
+def test_database_is_opened_in_wal_mode_with_full_fsync(path):
     with closing(open_database(path, SCHEMA)) as connection:
         pragmas = [connection.execute(f"PRAGMA {name}").fetchone()[0] for name in ("journal_mode", "synchronous")]
         assert pragmas == ["wal", 2]

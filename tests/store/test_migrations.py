@@ -126,13 +126,13 @@ def test_a_migrated_server_has_the_schema_of_a_new_one(tmp_path):
     assert schema(tmp_path / "old" / FILE_NAME) == schema(tmp_path / "new" / FILE_NAME)
 
 
-def test_reader_sees_the_newest_format_and_leaves_the_file_as_it_is(path):
+def test_reading_an_old_database_without_upgrading_shows_the_new_schema_and_keeps_the_file(path):
     with closing(open_database(path, NEW, MIGRATIONS, upgrade=False)) as connection:
         assert connection.execute("SELECT size FROM things").fetchall() == [(4,)]
     assert version(path) == 1
 
 
-def test_value_missing_from_a_first_format_file_is_not_treated_as_damage(tmp_path):
+def test_version_1_database_without_a_commit_index_is_not_treated_as_damaged(tmp_path):
     bootstrapped_store(tmp_path).close()
     make_old(tmp_path)
     with closing(sqlite3.connect(tmp_path / FILE_NAME)) as connection, connection:
@@ -141,7 +141,7 @@ def test_value_missing_from_a_first_format_file_is_not_treated_as_damage(tmp_pat
         assert store.begin_incarnation().commit == 0
 
 
-def test_column_of_a_later_format_does_not_break_the_earlier_migrations(tmp_path, monkeypatch):
+def test_adding_a_column_in_a_future_migration_does_not_break_earlier_migrations(tmp_path, monkeypatch):
     bootstrapped_store(tmp_path).close()
     make_old(tmp_path)
     monkeypatch.setitem(TABLES, "machines", (("user",), ("address", "port")))

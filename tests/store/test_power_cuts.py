@@ -85,7 +85,7 @@ def test_store_keeps_its_data_after_repeated_power_cuts(tmp_path, seed):
     lose_power(tmp_path, seed)
 
 
-def test_power_cut_simulation_fails_if_unsynced_data_counts_as_damage(tmp_path, monkeypatch):
+def test_power_cut_test_catches_a_store_that_treats_unsynced_data_as_damage(tmp_path, monkeypatch):
     monkeypatch.setattr(wal, "_is_commit", lambda offset, database_size: True)
     with pytest.raises(StoreError, match="frame"):
         lose_power(tmp_path, *range(20))

@@ -92,7 +92,7 @@ def test_read_speed_does_not_depend_on_the_length_of_the_log(stores, read):
 
 
 @pytest.mark.parametrize("read", [name for name in READS if "page" in name or name in ("users", "channels")])
-def test_page_of_a_table_is_found_with_an_index_search(stores, read):
+def test_paginated_reads_use_an_index_instead_of_a_table_scan(stores, read):
     n, connection, tables, log = stores[1]
     statements: list[str] = []
     connection.set_trace_callback(statements.append)

@@ -199,7 +199,7 @@ def test_file_with_a_missing_part_is_reported_as_damaged(tmp_path, loss):
         assert store.explain(caught.value).code == "file_damaged"
 
 
-def test_log_that_is_shorter_than_what_was_committed_is_damaged(store):
+def test_log_shorter_than_the_commit_index_is_reported_as_damaged(store):
     store.persist(Persist(1, log=tuple(batches(2)), meta=(("commit", (3,)),)))
     with pytest.raises(sqlite3.Error) as caught:
         store.verify()
@@ -217,7 +217,7 @@ def test_new_addresses_replace_those_of_the_same_peers_only(store):
     assert [(voter.name, voter.address) for voter in voters[1:]] == [("s2", "new"), ("", "kept")]
 
 
-def test_last_entry_comes_from_the_last_batch(store):
+def test_last_log_entry_is_the_final_entry_of_the_last_batch(store):
     assert store.log.last_entry() is None
     store.persist(logged(*batches(1, 2)))
     assert store.log.last_entry() == batches(1, 2)[-1].entries()[-1]
@@ -231,7 +231,7 @@ def test_pages_of_an_abandoned_snapshot_do_not_reach_the_next_one(store):
     assert [store.tables.get("messages", ("geral", seq)) for seq in (1, 2)] == [None, (5,)]
 
 
-def test_damage_that_only_sqlite_can_see_is_found(tmp_path):
+def test_verification_detects_a_corrupt_sqlite_freelist(tmp_path):
     bootstrapped_store(tmp_path).close()
     with (tmp_path / FILE_NAME).open("r+b") as file:
         file.seek(FREE_PAGES_OFFSET)

@@ -70,7 +70,7 @@ def test_expired_request_ids_are_removed_from_the_checksum(tmp_path, monkeypatch
         verify(store.tables)
 
 
-def test_any_wrong_column_and_any_missing_row_is_found(tmp_path):
+def test_table_verification_detects_any_changed_column_or_missing_row(tmp_path):
     with opened(server_folder("data-dcca0175.tar.xz", tmp_path)) as store:
         filled = [table for table, found in rows(store).items() if found]
     assert {"messages", "topics", "owners", "moderation"} <= set(filled)

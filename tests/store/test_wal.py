@@ -150,7 +150,7 @@ def test_frames_from_before_a_checkpoint_do_not_count_as_damage(tmp_path):
 
 
 @pytest.mark.parametrize("content", [b"", b"\0" * 31, b"\0" * 20000, b"\xff" * 20000, b"Dear diary, " * 999])
-def test_file_without_an_intact_frame_is_accepted_as_empty(tmp_path, content):
+def test_wal_without_an_intact_frame_is_treated_as_empty(tmp_path, content):
     ServerStore(tmp_path).close()
     (tmp_path / WAL).write_bytes(content)
     assert find_wal_damage(tmp_path / FILE_NAME) is None

@@ -14,7 +14,7 @@ ELSEWHERE = "lab-01.invalid"
     [(), pytest.param(("--processes",), marks=pytest.mark.nightly("CI runs this on threads"))],
     ids=["threads", "processes"],
 )
-def test_other_roles_receive_the_advertised_host(new_cluster, tmp_path, apart):
+def test_server_and_broker_addresses_use_the_advertised_host(new_cluster, tmp_path, apart):
     where = ("--listen", "0.0.0.0", "--advertise", ELSEWHERE)
     with new_cluster("--data", tmp_path / "data", "--servers", "1", *where, *apart) as running:
         (server,) = running.servers

@@ -204,13 +204,13 @@ def test_a_message_of_ten_frames_gets_one_clear_answer(raw):
     assert_served(raw.next_good_request())
 
 
-def test_ten_frames_without_a_delimiter_get_one_clear_answer(raw):
+def test_request_of_ten_frames_without_a_delimiter_gets_a_single_error_reply(raw):
     answer = raw.exchange(*[request("users")] * 10)
     assert_clear_error(msgpack.unpackb(answer[-1]))
     assert_served(raw.next_good_request())
 
 
-def test_ten_empty_frames_get_one_clear_answer(raw):
+def test_request_of_ten_empty_frames_gets_a_single_error_reply(raw):
     answer = raw.exchange(*[b""] * 10)
     assert_clear_error(msgpack.unpackb(answer[-1]))
     assert_served(raw.next_good_request())

@@ -123,7 +123,7 @@ def test_muted_student_cannot_come_back_under_another_name(lesson):
 
 
 @pytest.mark.parametrize("is_direct", [False, True])
-def test_machines_are_told_apart_without_a_limit_on_requests(new_cluster, is_direct):
+def test_muting_by_machine_works_even_if_rate_limiting_is_disabled(new_cluster, is_direct):
     flags = ("--servers", "1", *OPEN, "--client-rate", "0")
     with new_cluster("--ephemeral", *flags) as unlimited, ExitStack() as stack:
         unlimited.entrance = unlimited.servers[0].address if is_direct else unlimited.broker
@@ -172,7 +172,7 @@ def test_students_cannot_change_the_members(lesson):
         assert lesson.student(ANAS, address).ask("promote", name="x")["rule"] == "teacher_only"
 
 
-def test_phone_behind_the_page_is_muted_by_its_own_address(lesson):
+def test_muting_a_web_chat_user_mutes_the_phones_own_address(lesson):
     phone = lesson.client(partial(own_secret(secret_file()).new_routing_id, "10.1.2.3"))
     phone.publish("ana", "geral", "oi")
     assert lesson.decide("mute", user="ana")["machine"] == "10.1.2.3"
@@ -259,7 +259,7 @@ def test_flood_from_many_connections_is_limited(lesson):
     assert any(answer.get("code") == "overloaded" for answer in answers)
 
 
-def test_anybody_can_take_any_name_and_read_everything(lesson):
+def test_anybody_can_impersonate_an_unprotected_name_and_read_its_messages(lesson):
     """This remains: the course protocol has no passwords."""
     lesson.student(BIAS).write("message", src="bia", dst="ana", message="only for you")
     caio = lesson.student(ANAS)
@@ -267,7 +267,7 @@ def test_anybody_can_take_any_name_and_read_everything(lesson):
     caio.write("publish", user="bia", **OI)
 
 
-def test_student_can_use_up_another_students_turn_in_slow_mode(lesson):
+def test_impersonating_a_student_uses_up_their_slow_mode_allowance(lesson):
     """This remains possible, because anybody can write under any name."""
     caio, another = lesson.student("127.0.0.25"), lesson.student("127.0.0.26")
     caio.write("login", user="caio")

@@ -48,7 +48,7 @@ def documents(finished):
 
 @pytest.mark.parametrize("as_data", [False, True])
 @pytest.mark.parametrize("path", [path for path in OF["ports"] if path not in ("promote", "remove")])
-def test_commands_that_use_ports_succeed(path, as_data, cluster, run_cli):
+def test_commands_that_connect_to_a_running_cluster_by_port_succeed(path, as_data, cluster, run_cli):
     finished = run_cli(*typed(path, as_data=as_data), "--base-port", cluster.base_port)
     assert finished.returncode == 0, finished
     assert not EXAMPLES[path].data or finished.stdout or finished.stderr
@@ -88,7 +88,7 @@ def test_commands_that_use_the_folder_of_a_running_cluster_succeed(path, as_data
         assert documents(finished)
 
 
-def test_commands_that_use_files_succeed(stopped, tmp_path, run_cli, monkeypatch):
+def test_backup_restore_reset_and_recover_succeed_on_a_stopped_cluster(stopped, tmp_path, run_cli, monkeypatch):
     monkeypatch.chdir(tmp_path)
     shutil.copytree(stopped, tmp_path / "data")
     for path, folder in (("backup", "data"), ("restore", "restored"), ("reset", "data"), ("recover", "data")):

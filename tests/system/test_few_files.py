@@ -24,7 +24,9 @@ def limit_files(monkeypatch) -> Callable[[int], None]:
     )
 
 
-def test_cluster_with_few_files_refuses_new_connections_and_serves_the_existing_ones(limit_files, new_cluster, context):
+def test_cluster_out_of_file_descriptors_refuses_new_connections_but_serves_existing_ones(
+    limit_files, new_cluster, context
+):
     limit_files(256)
     with new_cluster() as cluster, PlainClient(context, cluster.broker) as client, ExitStack() as crowd:
         client.write("login", user="ana")
@@ -40,7 +42,7 @@ def test_cluster_with_few_files_refuses_new_connections_and_serves_the_existing_
     assert "Traceback" not in cluster.errors()
 
 
-def test_seven_servers_start_with_256_files(limit_files, new_cluster, context, tmp_path):
+def test_seven_servers_start_within_a_limit_of_256_file_descriptors(limit_files, new_cluster, context, tmp_path):
     limit_files(256)
     with new_cluster("--data", tmp_path / "data", "--servers", "7") as cluster:
         with PlainClient(context, cluster.broker) as client:
@@ -49,7 +51,7 @@ def test_seven_servers_start_with_256_files(limit_files, new_cluster, context, t
 
 
 @pytest.mark.parametrize("port", KEYED_PORTS)
-def test_half_open_handshakes_above_the_limit_are_closed_at_a_port_with_a_key(limit_files, new_cluster, tmp_path, port):
+def test_excess_half_open_handshakes_on_an_authenticated_port_are_closed(limit_files, new_cluster, tmp_path, port):
     limit_files(1024)
     arguments = ("--data", tmp_path / "data", "--listen", "0.0.0.0", "--advertise", "127.0.0.1")
     with new_cluster(*arguments) as cluster, ExitStack() as stack:

@@ -54,7 +54,7 @@ def has_data_flag(command):
     return any(flag.name == "--data" for flag in flags)
 
 
-def test_every_command_with_a_data_folder_is_listed():
+def test_every_command_with_a_data_flag_is_covered_by_the_first_use_test():
     assert {command.name for command in COMMANDS if has_data_flag(command)} == {*WRITERS, *OTHERS, *CLIENTS}
 
 
@@ -85,7 +85,7 @@ def run_until_written(words, file):
 
 
 @pytest.mark.parametrize("name", [*WRITERS, *OTHERS])
-def test_chat_starts_after_any_first_command(name, data, backup, run_cli, tmp_path):
+def test_cluster_starts_in_a_data_folder_first_used_by_any_other_command(name, data, backup, run_cli, tmp_path):
     code = run_cli("key", "--data", tmp_path / "other").stdout.split()[0]
     values = {"port": free_base_port(), "backup": backup, "solution": SOLUTION, "code": code}
     words = [name, *(word.format(**values) for word in (WRITERS | OTHERS)[name].split()), "--data", data]

@@ -136,7 +136,7 @@ def test_cluster_survives_an_attack_on_a_port(victim, context, port, attack):
     assert_serves(victim, context)
 
 
-def test_slow_endless_message_is_cut_off_at_a_port_that_wakes_up_for_heartbeats(victim, context):
+def test_server_disconnects_a_client_slowly_sending_an_endless_message(victim, context):
     """A check that only ran with a heartbeat still unread could never be sure that the message is unfinished."""
     port = victim.base_port + PORTS["server"][0]
     with ExitStack() as stack:

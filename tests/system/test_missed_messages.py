@@ -84,7 +84,7 @@ def test_missed_messages_are_reported_in_every_client_until_one_client_has_read_
         assert not any(place.unread for place in client.places("ana").places)
 
 
-def test_page_shows_missed_messages_and_marks_them_as_read_everywhere(chat_cluster, tmp_path):
+def test_web_chat_shows_missed_messages_and_syncs_their_read_state_to_other_clients(chat_cluster, tmp_path):
     places = {"broker": chat_cluster.broker, "proxy": chat_cluster.proxy, "reference": chat_cluster.reference}
     with ExitStack() as stack:
         laptop, _greeting = window(chat_cluster, stack, tmp_path)

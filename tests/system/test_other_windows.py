@@ -31,7 +31,7 @@ def test_commands_find_the_cluster_of_a_folder_at_its_own_address_and_ports(new_
     assert (stopped.returncode, "No cluster is running" in stopped.stderr) == (1, True)
 
 
-def test_second_window_shows_the_page_and_restarts_the_cluster_on_the_same_ports(new_cluster, tmp_path):
+def test_second_terminal_attaches_to_the_cluster_and_can_restart_it_on_the_same_ports(new_cluster, tmp_path):
     data, said = tmp_path / "data", list[str]()
     with (
         new_cluster("--data", data, "--servers", "1") as first,
@@ -58,7 +58,7 @@ def test_second_window_shows_the_page_and_restarts_the_cluster_on_the_same_ports
                 reader.join()
 
 
-def test_joining_a_cluster_does_not_change_the_windows_own_ports(tmp_path, monkeypatch):
+def test_up_command_keeps_a_busy_base_port_only_if_its_own_cluster_is_running(tmp_path, monkeypatch):
     base, folder = free_base_port(), DataFolder(tmp_path)
     monkeypatch.setattr(addresses, "BASE_PORT", base)
     options = typed_options(UpOptions, parse(["up", "--base-port", str(base), "--data", str(tmp_path)]))

@@ -38,11 +38,11 @@ def run_among(folder, exercises, *words):
         pytest.param("simulate --seeds 0-1 --jobs 2", marks=pytest.mark.nightly("a second kind of child")),
     ],
 )
-def test_children_ignore_the_current_folder(tmp_path, tmp_path_factory, command):
+def test_child_processes_do_not_import_modules_from_the_current_folder(tmp_path, tmp_path_factory, command):
     script = tmp_path_factory.mktemp("bin") / "start.py"
     script.write_text("from coreto.__main__ import program\nif __name__ == '__main__':\n    program()\n")
     run_among(tmp_path, ("coreto", *LIBRARIES), script, *command.split())
 
 
-def test_python_m_coreto_ignores_the_current_folder(tmp_path):
+def test_python_m_coreto_does_not_import_modules_from_the_current_folder(tmp_path):
     run_among(tmp_path, LIBRARIES, "-m", "coreto", "up", "--ephemeral", "--servers", "1")

@@ -132,7 +132,7 @@ def try_routes(address, index):
         yield reply
 
 
-def test_classmate_gets_neither_the_private_text_nor_the_code(context):
+def test_classmate_can_obtain_neither_private_messages_nor_the_name_code(context):
     with taught_cluster(views=("text", "json")) as (cluster, phones), ExitStack() as stack:
         control = ControlClient(cluster.folder / "control.json")
         servers = [server["address"] for server in control.info()["servers"]]
@@ -180,7 +180,7 @@ def test_classmate_gets_neither_the_private_text_nor_the_code(context):
         assert not [file for file in files if code.encode() in file.read_bytes()]
 
 
-def test_private_message_arrives_without_polling_and_only_at_the_reader_with_the_code(context, monkeypatch):
+def test_private_message_is_pushed_only_to_the_client_that_has_the_name_code(context, monkeypatch):
     monkeypatch.setattr(inbox, "DEFAULTS", replace(DEFAULTS, tail_poll=3600.0))
     with running(plan(servers=1)) as cluster, ExitStack() as stack:
         info = ControlClient(cluster.folder.control).info()
@@ -200,7 +200,7 @@ def test_private_message_arrives_without_polling_and_only_at_the_reader_with_the
     [(), pytest.param(("--log", *OWN), marks=[needs("nats-server"), pytest.mark.nightly("CI keeps the log on disk")])],
     ids=["disk", "nats"],
 )
-def test_protection_survives_an_election_a_restart_and_a_restore(log, new_cluster, tmp_path):
+def test_name_protection_survives_an_election_a_restart_and_a_restore(log, new_cluster, tmp_path):
     def check(cluster):
         with Client(cluster.broker) as client:
             for attempt in (lambda: client.message("ana", "ana", "falso"), lambda: client.history(user="ana")):

@@ -76,7 +76,7 @@ def test_json_view_is_started_on_request(new_cluster, tmp_path, context, speak, 
     ids=["threads", "processes"],
 )
 @pytest.mark.parametrize("shape", ["text", "json"])
-def test_messages_are_also_published_as_msgpack_if_the_default_port_uses_text_or_json(
+def test_msgpack_publications_stay_available_when_the_default_format_is_text_or_json(
     new_cluster, context, speak, connect, how, shape
 ):
     with new_cluster("--ephemeral", "--publications", shape, *how) as running:

@@ -32,13 +32,13 @@ def test_no_guessing_strategy_gets_more_than_45_percent_of_predictions_right(lan
     assert {name: share for name, share in scores(language).items() if share > 0.45} == {}
 
 
-def test_both_languages_have_the_same_answers():
+def test_lesson_questions_have_the_same_answers_in_both_languages():
     en, pt = ([(card.answer, len(card.choices)) for one in ours for card in one.cards] for ours in OURS.values())
     assert en == pt
 
 
 @in_both_languages
-def test_card_or_step_introduces_at_most_two_new_terms(language):
+def test_each_lesson_card_introduces_at_most_two_new_terms(language):
     known = set()
     for card in (card for lesson in OURS[language] for card in lesson.cards):
         for text in (" ".join((card.sentence, *card.explanation, card.result, card.why, *card.reasons)), *card.steps):
@@ -47,7 +47,7 @@ def test_card_or_step_introduces_at_most_two_new_terms(language):
             known |= terms
 
 
-def test_challenge_is_not_solved_by_the_faults_of_one_card():
+def test_lesson_challenge_cannot_be_solved_by_repeating_an_earlier_card():
     def faults(card):
         return [with_names(line, DEFAULT_SERVERS_BY_ROLE) for line in card.action if line.startswith("/")]
 
@@ -55,7 +55,7 @@ def test_challenge_is_not_solved_by_the_faults_of_one_card():
         assert faults(lesson.challenge) not in filter(None, map(faults, lesson.cards)), lesson.name
 
 
-def test_released_lessons_keep_their_number_of_cards_because_saved_progress_counts_them():
+def test_card_counts_of_released_lessons_do_not_change():
     released = {"first-chat": 5, "failover": 6, "clocks": 5, "partition": 6, "two-coordinators": 6, "bully": 7}
     released |= {"vector-clocks": 5, "own-client": 7}
     assert released.items() <= {lesson.name: len(lesson.cards) for lesson in OURS["en"]}.items()

@@ -29,7 +29,7 @@ def seen(trace, name, kind):
 
 
 @pytest.mark.parametrize("name", CARDS)
-def test_real_sockets_confirm_each_cards_answer_and_refute_the_other_choices(name):
+def test_answer_to_each_socket_lesson_question_matches_real_socket_behaviour(name):
     card = CARDS[name]
     trace = run_moves(card.moves)
     claims = [(fact.choice, fact.kind, *fact.value.split()) for fact in card.facts]
@@ -41,7 +41,7 @@ def test_real_sockets_confirm_each_cards_answer_and_refute_the_other_choices(nam
 @pytest.mark.parametrize(
     "text", ["oi", 'a "b" \\ <c>', "ação 🎉", "🎉" * 30], ids=["plain", "signs", "accents", "long"]
 )
-def test_message_pieces_add_up_to_its_messagepack_and_json_encodings(text):
+def test_displayed_message_bytes_match_the_real_messagepack_and_json_encodings(text):
     encoded = run_moves([f"request ana s1 {text}"]).encoded
     pieces = [piece for line in encoded.lines for piece in line.pieces]
     raw = bytes.fromhex("".join(piece.head + "".join(own for _letter, own in piece.letters) for piece in pieces))
@@ -68,7 +68,7 @@ def test_random_readers_receive_exactly_what_matches_their_subscriptions(seed):
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_random_requests_are_all_drawn_and_every_reply_arrives_or_is_lost(seed):
+def test_socket_experiment_with_random_requests_accounts_for_every_reply(seed):
     target = ("s1", "broker")[seed % 2]
     offered = [f"request {who} {target} x{key}" for who in ("ana", "bia") for key in ("", " id=1")]
     trace = run_moves(random.Random(seed).choices([*offered, "reply s1", "reply s2", "lose s1", "reopen ana"], k=20))
@@ -77,7 +77,7 @@ def test_random_requests_are_all_drawn_and_every_reply_arrives_or_is_lost(seed):
     assert arrived == len(seen(trace, "ana", "got") + seen(trace, "bia", "got"))
 
 
-def test_moves_are_case_insensitive_except_for_their_text():
+def test_socket_experiment_commands_are_case_insensitive_except_for_message_text():
     typed = PLAN.replace("request ana s1", "Request  Ana S1").replace("got s1", "Got  S1")
     assert read_plan("a.md", typed).lesson == read_plan("a.md", PLAN).lesson
     assert read_plan("a.md", typed).lesson.cards[0].moves == ("request ana s1 Oi",)

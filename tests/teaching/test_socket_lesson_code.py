@@ -39,14 +39,14 @@ def start(tmp_path):
         yield start_program
 
 
-def test_both_languages_show_the_same_code():
+def test_socket_lesson_shows_the_same_code_in_both_languages():
     english, portuguese = ([re.sub("#.*", "", code) for code in programs(language)] for language in ("en", "pt"))
     assert english == portuguese
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no ipc transport")
 @pytest.mark.parametrize("servers", [(SERVER,), (BROKER, WORKER)], ids=["direct", "broker"])
-def test_client_gets_its_reply(start, servers):
+def test_example_client_from_the_socket_lesson_gets_a_reply(start, servers):
     for program in servers:
         start(program)
     client, output = start(CLIENT)

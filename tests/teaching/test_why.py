@@ -193,7 +193,7 @@ def test_explanation_of_a_stopped_role_omits_earlier_faults():
     assert why_down(events, "s3", "killed")[1] == [killed]
 
 
-def test_disk_of_a_joined_server_explains_only_that_server():
+def test_full_disk_on_a_remote_server_is_not_blamed_for_other_roles():
     full = DiskRoom(role="server", lane="lab-02", folder="/data", free=0, state="full")
     assert why_down([full], "lab-02", "down")[1] == [full]
     assert why_down([full], "proxy", "running")[1] == []
@@ -259,7 +259,7 @@ def happened(seconds, event):
 ELECTED = happened(1, RoleChanged(role="server", name="s3", state="coordinator", epoch=1, reason="established"))
 
 
-def test_confirmed_coordinator_keeps_its_election_if_the_journal_already_has_the_next():
+def test_why_command_explains_the_confirmed_coordinator_even_if_a_newer_election_is_logged():
     successor = happened(9, RoleChanged(role="server", name="s2", state="coordinator", epoch=2, reason="established"))
     assert why_confirmed_coordinator([ELECTED, successor], "s3", 1) == why_coordinator([ELECTED])
     assert why_confirmed_coordinator([successor], "s3", 1)[0].endswith("Its election is not in this machine's journal.")
@@ -273,7 +273,7 @@ def test_no_server_is_coordinator_right_after_the_coordinator_was_killed():
     assert chain == [kill, ended]
 
 
-def test_resumed_coordinator_is_still_coordinator():
+def test_why_command_shows_a_paused_coordinator_as_coordinator_again_after_it_resumes():
     pauses = [
         happened(moment, FaultChanged(role="cluster", fault="pause", target="s3", on=on))
         for moment, on in ((2, True), (3, False))
@@ -305,7 +305,7 @@ def test_why_command_for_the_coordinator_explains_why_a_server_of_higher_rank_wa
 
 
 @pytest.mark.parametrize("is_replaced", [True, False])
-def test_explanation_after_earlier_trouble_begins_with_the_latest_cause(is_replaced):
+def test_election_explanation_omits_earlier_unrelated_faults(is_replaced):
     follows = {"role": "server", "name": "s1", "state": "follower", "reason": "heard_coordinator"}
     earlier = [
         happened(2, FaultChanged(role="cluster", fault="drop", source="s3", target="s1", amount=0.3)),
@@ -331,7 +331,7 @@ def test_explanation_of_a_re_election_begins_when_the_coordinator_steps_down():
     assert why_coordinator([ELECTED, *election])[1] == election
 
 
-def test_cut_that_the_coordinator_survived_is_not_blamed_for_its_handover():
+def test_handover_explanation_does_not_blame_an_earlier_link_failure():
     changes = [
         FaultChanged(role="cluster", fault="cut", source="s3", target="s1"),
         Suspected(role="server", name="s1", suspect="s3", reason="silence"),

@@ -73,7 +73,7 @@ def test_file_that_is_too_long_is_refused(tmp_path):
         '```toml\na = "b c"\nd = ["e"]\n```',
     ],
 )
-def test_toml_copied_from_a_page_can_be_read(text):
+def test_toml_pasted_from_a_web_page_is_parsed(text):
     assert read_toml(text) == {"a": "b c", "d": ["e"]}
 
 
@@ -153,5 +153,5 @@ def test_row_of_dashes_is_unchanged():
         ("x> y\nz", ["x> y", "z"]),
     ],
 )
-def test_script_copied_from_a_page_or_a_session_gives_the_lines_that_were_typed(script, typed):
+def test_typed_commands_are_extracted_from_a_pasted_transcript(script, typed):
     assert list(script_lines(script.split("\n"))) == typed

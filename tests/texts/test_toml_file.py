@@ -82,12 +82,12 @@ def errors(text):
     ],
     ids=lambda text: text[:24],
 )
-def test_mistake_is_reported_with_line_key_and_suggestion(text, error):
+def test_toml_error_is_reported_with_line_key_and_suggestion(text, error):
     [found] = errors(text)
     assert found.startswith(error)
 
 
-def test_mistake_is_reported_in_the_readers_language():
+def test_toml_error_is_reported_in_the_users_language():
     with speaking("pt"):
         assert errors("user = ana") == ['x:1: user: escreva assim: user = "ana"']
 
@@ -133,7 +133,7 @@ def test_word_processor_document_gives_a_clear_error(tmp_path, begin):
         read_toml_file(tmp_path / "x")
 
 
-def test_missing_file_has_its_own_error(tmp_path):
+def test_missing_toml_file_raises_a_missing_file_error(tmp_path):
     with pytest.raises(MissingFileError, match="there is no such file"):
         read_toml_file(tmp_path / "x")
 

@@ -5,6 +5,6 @@ from coreto.views.picture.draw import svg_of
 from coreto.views.picture.event_selection import DiagramFilter, Window, select_events
 
 
-def test_quiet_time_during_a_cut_is_drawn_as_empty():
+def test_diagram_of_a_period_without_events_is_empty_even_during_a_partition():
     cut = FaultChanged(role="cluster", time=100.0, fault="cut", source="s1", target="s2")
     assert "no events in this period" in svg_of(select_events([cut], DiagramFilter(window=Window(200.0, 203.0))))

@@ -136,7 +136,7 @@ def test_later_acknowledged_entry_does_not_hide_a_lost_entry():
     assert [violation.rule for event in events for violation in rule.check(event)] == ["acknowledged"]
 
 
-def test_coordinator_reported_after_a_newer_one_is_not_checked():
+def test_monitor_ignores_an_older_coordinator_reported_after_a_newer_one():
     rule = AcknowledgedRule()
     events = [established("s3", clock=20, index=8, epoch=3), answered("s1", clock=25), established("s2", clock=1000)]
     assert [violation for event in events for violation in rule.check(event)] == []
@@ -163,7 +163,7 @@ def test_missing_entry_of_an_earlier_epoch_is_reported_as_a_violation(late):
     ],
     ids=lambda event: type(event).__name__,
 )
-def test_former_coordinator_may_answer_with_entries_of_later_epochs(end):
+def test_monitor_allows_a_former_coordinator_to_answer_with_entries_of_later_epochs(end):
     rule = AcknowledgedRule()
     events = [FIRST, end, established("s2", clock=40), answered("s1", clock=900)]
     assert [violation for event in events for violation in rule.check(event)] == []
@@ -172,6 +172,8 @@ def test_former_coordinator_may_answer_with_entries_of_later_epochs(end):
 @pytest.mark.parametrize(
     ("own_error", "offset", "is_broken"), [(1e-9, 0.03, True), (0.0, 0.03, False), (0.0, 0.07, True)]
 )
-def test_only_older_coordinators_rounds_get_a_tolerance_for_clock_ticks(own_error, offset, is_broken):
+def test_monitor_adds_a_clock_resolution_tolerance_only_for_coordinators_of_older_versions(
+    own_error, offset, is_broken
+):
     rounds = [compared(1, 0.0, time=1.0, own_error=own_error), compared(2, offset, time=6.0, own_error=own_error)]
     assert bool(broken(rounds)) == is_broken

@@ -54,7 +54,7 @@ def test_status_explains_why_the_highest_rank_is_not_coordinator(told, words, is
     assert bool(health.problems) is is_problem
 
 
-def test_voter_that_is_silent_only_for_its_known_delay_is_alive():
+def test_slow_voter_is_shown_as_alive_while_its_silence_is_within_its_known_delay():
     view = ranked_view(coordinator="s2", handicaps=SLOW_S3, copies=[["s1", 0, 0.0], ["s3", 0, 1.2]])
     assert view.state_of("s3") == "alive"
 
@@ -72,18 +72,18 @@ def test_coordinator_with_lossy_links_does_not_make_its_followers_look_cut_off()
     assert view.state_of("s1") == "alive"
 
 
-def test_single_server_status_shows_a_sentence_and_keeps_its_json_keys():
+def test_server_status_describes_unfit_voters_in_words_and_keeps_the_raw_json():
     (fact,) = status_facts({"handicaps": SLOW_S3, "slow_writes": None})
     assert fact.value == SLOW_S3
     assert fact_lines(Facts("", (fact,)), 0)[0].endswith(f"s3: {REASON[:-1]}")
 
 
-def test_page_learns_which_server_is_unfit():
+def test_health_check_tells_the_web_interface_which_server_is_unfit_and_why():
     roles = measurement_of(ranked_view(coordinator="s2", handicaps=SLOW_S3).state, 0.0).roles
     assert [roles[name].unfit_cause for name in ("s2", "s3")] == ["", "disk"]
 
 
-def test_wiped_voter_shows_its_progress_and_needs_no_command():
+def test_status_shows_the_catch_up_progress_of_a_wiped_voter():
     seen = observed(learners=["s1"], last=900)
     copying = replace(seen.statuses["s1"], status=replace(seen.statuses["s1"].status, role="learner", last=100))
     health = health_of(view_of(assess(replace(seen, statuses={**seen.statuses, "s1": copying}))))
@@ -100,7 +100,7 @@ def journal(tmp_path):
     return read_journal(path)
 
 
-def test_recovery_follows_the_handover_and_starts_the_handback(journal):
+def test_why_command_gives_an_unfit_servers_recovery_as_the_cause_of_its_re_election(journal):
     _header, events = journal
     recovery = [event for event in events if isinstance(event, FitnessChanged)][-1]
     sentence, chain = why_coordinator([event for event in events if event.time <= recovery.time])
@@ -109,7 +109,7 @@ def test_recovery_follows_the_handover_and_starts_the_handback(journal):
     assert why_coordinator(events)[1][0] == recovery
 
 
-def test_journal_of_version_6_explains_a_handover_by_its_measurement(journal):
+def test_handover_in_a_version_6_journal_is_explained_with_the_measured_latency(journal):
     header, events = journal
     recovered_at = max(event.time for event in events if isinstance(event, FitnessChanged))
     _sentence, chain = why_coordinator([event for event in events if event.time < recovered_at])
@@ -128,7 +128,7 @@ def test_unfit_report_is_cleared_when_its_server_stops():
     assert standing_unfit_reports([unfit, RoleEnded(role="cluster", name="s3", reason="killed")]) == []
 
 
-def test_election_that_skips_a_higher_rank_still_acknowledges_that_rank():
+def test_election_explanation_says_that_a_higher_ranked_server_was_skipped_as_unfit():
     events = [
         PreVoteEnded(role="server", name="s2", round=1, outcome="yielded", higher=("s1",), unfit=("s2",)),
         PreVoteEnded(role="server", name="s1", round=1, outcome="runs", answered=("s2",), unfit=("s2",)),

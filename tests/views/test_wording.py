@@ -67,7 +67,7 @@ def test_description_of_a_fault_for_one_kind_of_message_names_that_kind():
 
 
 @pytest.mark.parametrize(("fault", "kind"), [*(("kill", cut) for cut in KILL_POINTS), ("restart", "blank_disk")])
-def test_kill_points_and_blank_disks_are_described_in_words(fault, kind):
+def test_crash_timing_and_disk_wipe_options_are_described_in_plain_words(fault, kind):
     words = describe_event(FaultChanged(role="cluster", fault=fault, target="s2", kind=kind))
     assert "s2" in words
     assert kind not in words

@@ -30,7 +30,7 @@ def text(value):
         write_announcement_in(Publications("json"), OURS),
     ],
 )
-def test_own_announcement_can_be_read_back(frames):
+def test_coordinator_announcement_round_trips_through_encoding(frames):
     assert read_announcement(frames) == OURS
 
 

@@ -63,6 +63,6 @@ def test_arbitrary_bytes_decode_to_a_message_or_none(raw):
     assert read_backend(raw) is None or isinstance(read_backend(raw), get_args(AnyBackendMessage))
 
 
-def test_probe_is_one_byte_and_not_a_message():
+def test_connection_probe_is_one_byte_and_does_not_decode_as_a_message():
     assert len(PROBE) == 1
     assert read_backend(PROBE) is None

@@ -76,13 +76,13 @@ def test_our_own_clients_can_read_publications_in_every_dialect(name, item):
 
 
 @pytest.mark.parametrize("service", ["history_messages", "history_channel"])
-def test_dialect_named_histories_translates_the_names_of_history_requests(service):
+def test_histories_dialect_translates_its_service_names_to_the_history_request(service):
     said, meant = ({"service": name, "data": {"user": "bia", **STAMP}} for name in (service, "history"))
     assert dialect("histories").read_request(msgpack.packb(said)) == msgpack.packb(meant)
     assert dialect("histories").read_request(json.dumps(said).encode()) == encode(meant, "json")
 
 
-def test_dialect_named_histories_puts_messages_and_publications_outside_the_data_field():
+def test_histories_dialect_puts_history_rows_at_the_top_level_of_the_reply():
     direct = answer("histories", "history", {"status": "OK", "messages": [{**ROW, "src": "ana", "dst": "bia"}]})
     (row,) = direct["messages"]
     assert row.items() >= {"from": "ana", "to": "bia", "message": "oi", "timestamp": 1.5}.items()
@@ -145,7 +145,7 @@ def test_every_dialect_is_described_in_both_languages():
     assert all(about(dialect(name), language) for name in dialect_names() for language in ("en", "pt"))
 
 
-def test_fields_missing_from_a_dialect_file_are_taken_from_the_next_dialect(tmp_path):
+def test_custom_dialect_file_inherits_missing_fields_from_the_next_listed_dialect(tmp_path):
     file = tmp_path / "ours.toml"
     file.write_text('[publications]\nkeys = { user = "autor" }\n[requests]\nkeys = { quem = "user" }\n', "utf-8")
     made = join_dialects([str(file), "p2p"], "msgpack")
@@ -158,7 +158,7 @@ def test_fields_missing_from_a_dialect_file_are_taken_from_the_next_dialect(tmp_
     assert read["data"]["user"] == "ana"
 
 
-def test_dialect_is_none_if_all_formats_are_the_default():
+def test_no_dialect_is_created_if_all_formats_are_the_default():
     assert join_dialects([], None) is None
     assert join_dialects([], "msgpack") is None
     assert join_dialects([], "text") == Dialect(publications=Publications("text"))

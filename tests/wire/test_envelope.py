@@ -154,9 +154,9 @@ def test_decoding_a_malformed_reply_raises_an_error(raw):
 
 
 @pytest.mark.parametrize(("success", "status"), [(True, "sucesso"), (False, "erro")])
-def test_reply_with_only_success_gets_a_status(success, status):
+def test_status_is_derived_from_the_success_flag_if_a_reply_has_none(success, status):
     assert read_reply(msgpack.packb({"data": {"success": success}}))[1]["status"] == status
 
 
-def test_reply_without_a_list_has_no_names():
+def test_users_reply_whose_value_is_not_a_list_yields_no_names():
     assert names_in("users", {"users": "ana"}) == []

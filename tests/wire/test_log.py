@@ -73,7 +73,7 @@ def test_slice_of_a_batch_equals_a_new_batch_of_the_same_entries(log, data):
 
 
 @given(logs)
-def test_configuration_in_an_encoded_batch_is_always_found(log):
+def test_batch_round_trips_and_its_membership_entries_are_never_overlooked(log):
     batch = make_batch(1, EPOCH, log, 0)
     again = msgspec.msgpack.decode(msgspec.msgpack.encode(batch), type=type(batch))
     assert again == batch
@@ -134,7 +134,7 @@ def test_majority_is_counted_only_among_the_voters_of_the_configuration(voters, 
     assert is_majority(set(members), Config(tuple(Voter(name, name) for name in voters))) is enough
 
 
-def test_slices_of_entries_from_an_earlier_version_keep_the_chain_hash():
+def test_slicing_a_batch_written_by_an_older_version_preserves_the_chain_hash():
     """Version 4 logged changes of channels with one field less."""
     entry = msgspec.msgpack.encode([1, 0.5, [5, "change_channel", [1, 1, 1], "", "ana", "geral", "x", "topic"]])
     batch = Batch(1, 2, Epoch(1, "a"), entry * 2, zlib.crc32(entry * 2))

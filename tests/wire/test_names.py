@@ -137,7 +137,7 @@ def test_arbitrary_value_is_converted_to_printable_text(value):
     assert len(shown) <= NAME_CHARACTERS + 1
 
 
-def test_long_value_is_cut_with_an_ellipsis():
+def test_long_value_is_truncated_with_an_ellipsis():
     assert printable("x" * 40) == "x" * NAME_CHARACTERS + "…"
     assert printable("a\nb") == "a?b"
 

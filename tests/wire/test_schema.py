@@ -24,7 +24,7 @@ def test_schema_contains_every_request():
     assert len(schema()["requests"]) == len(get_args(AnyRequest))
 
 
-def test_schema_contains_every_message_of_each_family():
+def test_schema_covers_every_peer_backend_and_publication_message():
     document = schema()
     assert len(document["peers"]) == len(get_args(peer.AnyPeerMessage))
     assert len(document["backend"]) == len(get_args(broker_messages.AnyBackendMessage))
@@ -47,7 +47,7 @@ def fits(family, message):
     return Draft202012Validator({"anyOf": DOCUMENT[family], "$defs": DOCUMENT["$defs"]}).is_valid(message)
 
 
-def test_document_is_a_valid_schema():
+def test_protocol_schema_is_valid_json_schema():
     Draft202012Validator.check_schema(DOCUMENT)
 
 

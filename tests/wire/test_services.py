@@ -197,7 +197,7 @@ def test_a_request_written_from_its_fields_can_be_read_back(made: Request):
     assert read(write_request(str(made.__struct_config__.tag), fields, 1, 0.0)).request == made
 
 
-def test_the_tag_of_each_request_is_its_service():
+def test_request_type_tags_match_the_supported_service_names():
     tags = {str(kind.__struct_config__.tag) for kind in Request.__subclasses__()}
     assert tags == READERS.keys()
 

@@ -20,7 +20,7 @@ class OfOtherFamily(msgspec.Struct, tag="stranger"):
 CODEC: TaggedCodec[Knock | Come] = TaggedCodec(Knock | Come)
 
 
-def test_tag_selects_the_type_of_a_message():
+def test_tagged_message_decodes_to_its_original_type():
     assert CODEC.read(CODEC.write(Knock(3))) == Knock(3)
     assert CODEC.read(CODEC.write(Come())) == Come()
 

@@ -65,7 +65,7 @@ def test_bash_completes_commands_flags_and_files(folder, typed, offered):
 
 @needs("zsh")
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_zsh_accepts_its_script(language, tmp_path):
+def test_zsh_completion_script_loads_without_errors(language, tmp_path):
     (tmp_path / "completion").write_text(run("completion", "zsh", "--lang", language).stdout, "utf-8")
     script = 'autoload -U compinit; compinit -u -D; eval "$(cat completion)"; $precmd_functions; print $_comps[coreto]'
     done = subprocess.run(["zsh", "-fc", script], cwd=tmp_path, capture_output=True, text=True, check=True)

@@ -25,7 +25,7 @@ def only(findings):
     return finding
 
 
-def test_suitable_machine_passes_all_checks(tmp_path):
+def test_doctor_command_succeeds_on_a_healthy_machine(tmp_path):
     done = run("doctor", "--data", tmp_path, "--base-port", str(free_base_port()), "--json")
     findings = json.loads(done.stdout)["findings"]
     assert (done.returncode, done.stderr) == (0, "")
@@ -46,7 +46,7 @@ def test_busy_port_is_reported_and_a_free_one_is_suggested(tmp_path):
     assert f"--base-port {base + BASE_PORT_STEP}" in done.stdout
 
 
-def test_unwritable_folder_fails_the_check(tmp_path, monkeypatch):
+def test_doctor_command_reports_an_unwritable_folder_as_a_failure(tmp_path, monkeypatch):
     assert only(doctor.check_folder(tmp_path / "new" / "one")).level == OK
     monkeypatch.setattr(os, "access", lambda *_: False)
     assert only(doctor.check_folder(tmp_path)).level == FAIL
@@ -64,7 +64,7 @@ def test_very_fast_or_slow_disk_sync_gives_a_warning(tmp_path, monkeypatch, took
     assert only(doctor.check_sync(tmp_path)).level == level
 
 
-def test_failing_disk_fails_the_check(tmp_path, monkeypatch):
+def test_doctor_command_reports_a_disk_sync_error_as_a_failure(tmp_path, monkeypatch):
     def fail(_handle):
         raise OSError(5, "Input/output error")
 
@@ -128,13 +128,13 @@ def test_host_name_that_points_to_another_machine_gives_a_warning(monkeypatch, k
     assert words in finding.found
 
 
-def test_open_port_passes_and_closed_port_fails_the_check(cluster):
+def test_doctor_connectivity_check_passes_for_an_open_port_and_fails_for_a_closed_one(cluster):
     assert only(doctor.check_loopback()).level == OK
     assert only(doctor.check_other_machine("127.0.0.1", cluster.base_port)).level == OK
     assert only(doctor.check_other_machine("127.0.0.1", free_base_port())).level == FAIL
 
 
-def test_ports_used_by_our_own_cluster_pass_the_check(cluster):
+def test_doctor_command_accepts_ports_in_use_by_the_users_own_cluster(cluster):
     folder = Path(cluster.ready["data"])
     assert only(doctor.check_ports(cluster.base_port, folder)).level == OK
     assert only(doctor.check_ports(cluster.base_port, folder / "elsewhere")).level == FAIL

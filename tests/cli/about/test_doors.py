@@ -23,7 +23,7 @@ def listed(text):
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_help_fits_one_screen_and_begins_with_the_chat(language):
+def test_main_help_fits_one_screen_and_lists_the_up_and_chat_commands_first(language):
     shown = run("--lang", language, "--help").stdout
     assert len(shown.splitlines()) <= LINES_MAX
     assert max(map(len, shown.splitlines())) < 80
@@ -58,7 +58,7 @@ def test_scenario_is_listed_under_its_lesson():
     assert lines[place - 1 : place + 2] == [["Which", "clock"], ["lesson", "clocks"], ["scenario", "clocks-and-a-liar"]]
 
 
-def test_step_runs_its_command_by_number_and_by_name():
+def test_learn_command_runs_a_step_given_by_number_or_by_name():
     page = run("guide", "ten-minutes", "--lang", "en").stdout
     assert run("learn", "2", "--lang", "en").stdout == page == run("learn", "ten-minutes", "--lang", "en").stdout
     assert "Figure 8" in run("learn", "figure-8", "--lang", "en", commands="quit\n").stdout

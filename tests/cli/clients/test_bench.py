@@ -94,7 +94,7 @@ def test_invalid_flags_give_one_clear_error(arguments, status, word):
     assert done.stdout == ""
 
 
-def test_json_stays_one_line_in_a_narrow_terminal(run_cli, monkeypatch):
+def test_benchmark_json_output_is_not_wrapped_in_a_narrow_terminal(run_cli, monkeypatch):
     monkeypatch.setattr("coreto.cli.printing.columns", lambda stream: 30)
     monkeypatch.setattr("coreto.cli.clients.bench.as_json", lambda figures: json.dumps({"void": "many words " * 9}))
     (line,) = run_cli("bench", "startup", "--runs", "1", "--json").stdout.splitlines()

@@ -8,7 +8,7 @@ from coreto.cli.clients.pubsub import _print_publication
 
 
 @pytest.mark.parametrize("frame", [b"", b"  "])
-def test_blank_publication_is_printed_only_for_a_subscriber_of_everything(capsys, frame):
+def test_blank_publication_is_printed_only_when_subscribed_to_all_topics(capsys, frame):
     _print_publication([frame], Namespace(topics=["geral"], json=False))
     assert capsys.readouterr().out == ""
     _print_publication([frame], Namespace(topics=[""], json=False))

@@ -31,7 +31,7 @@ def test_welcome_text_names_the_servers_and_the_first_commands(lang, processes):
     assert all(command in lines[2] for command in ("/kill coord", "/learn", "/help", "/quit"))
 
 
-def test_welcome_text_suggests_killing_the_coordinator_because_the_last_server_may_be_a_learner():
+def test_welcome_text_suggests_the_kill_coordinator_command():
     assert (
         "/kill coordinator."
         in _welcome_lines(INFO | {"servers": INFO["servers"][:1]}, Namespace(processes=False, ephemeral=False))[2]

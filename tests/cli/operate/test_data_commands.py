@@ -300,7 +300,7 @@ def test_recovery_with_an_intact_majority_is_refused(data):
     assert "just start the cluster" in finished.stderr
 
 
-def test_unnecessary_recovery_explains_what_it_does_and_where_the_users_files_went(data):
+def test_recovery_of_a_healthy_cluster_warns_and_reports_where_user_files_were_moved(data):
     (data / "servers/notes.txt").write_text("mine")
     said = ok("recover", "--new-cluster", "--yes", "--data", data).stderr
     assert "a new cluster will be created anyway" in said
@@ -315,7 +315,7 @@ def test_backup_inside_the_data_folder_survives_a_reset(data):
     assert files(data / "servers/mine") == before
 
 
-def test_erase_reports_only_folders_with_coreto_files_as_deleted(data):
+def test_erase_command_does_not_list_the_users_own_folders_for_deletion(data):
     for folder in ("servers", "servers.old-notes"):
         (data / folder).mkdir(exist_ok=True)
         (data / folder / "notes.txt").write_text("mine")
@@ -378,7 +378,7 @@ def test_servers_are_not_wiped_if_no_majority_would_be_left(data):
     ok("reset", "--yes", "--data", data)
 
 
-def test_reference_whose_damaged_file_was_deleted_gets_the_ranks_from_the_servers(data, up):
+def test_cluster_starts_again_after_the_damaged_reference_database_is_deleted(data, up):
     path = data / "reference" / "reference.db"
     path.write_bytes(b"!" + path.read_bytes()[1:])
     said = refused("up", "--no-repl", "--data", data, "--base-port", str(free_base_port()))
@@ -392,13 +392,13 @@ def test_warning_before_a_reset_of_the_reference_says_that_no_message_is_lost(da
     assert "It holds no messages" in run("reset", "reference", "--lang", "en", "--data", data).stderr
 
 
-def test_reference_that_was_reset_gets_the_ranks_from_the_servers(data, up):
+def test_cluster_starts_again_after_the_reference_service_is_reset(data, up):
     ok("reset", "reference", "--yes", "--data", data)
     up(data, goes_on)
 
 
 @pytest.mark.parametrize("role", ["servers/s1", "reference"])
-def test_folder_of_one_role_is_not_wiped_while_its_cluster_runs(data, role):
+def test_reset_of_a_role_folder_is_refused_while_the_cluster_is_running(data, role):
     before = files(data)
     running = DataFolder(data)
     assert running.take()
@@ -407,7 +407,7 @@ def test_folder_of_one_role_is_not_wiped_while_its_cluster_runs(data, role):
     assert files(data) == before
 
 
-def test_server_folder_path_selects_that_server_in_the_cluster(data):
+def test_data_flag_pointing_to_a_server_folder_selects_that_server(data):
     ok("reset", "--yes", "--data", data / "servers" / "s1")
     assert "only 1 of 3" in refused("reset", "--yes", "--data", data / "servers" / "s2")
     told = json.loads(ok("recover", "--new-cluster", "--yes", "--json", "--data", data / "servers" / "s3").stdout)
@@ -415,7 +415,7 @@ def test_server_folder_path_selects_that_server_in_the_cluster(data):
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="only administrators may create links")
-def test_server_whose_folder_is_a_link_to_another_disk_is_wiped_by_the_same_rules(data, tmp_path, up):
+def test_symlinked_server_folder_is_reset_like_a_regular_one(data, tmp_path, up):
     link = data / "servers" / "s1"
     link.symlink_to(link.rename(tmp_path / "other-disk"))
     running = DataFolder(data)
@@ -500,7 +500,7 @@ def test_single_server_is_recovered_as_a_cluster_of_one(alone):
     assert bootstrap_record_in(alone / "server.old-1").cluster == "cluster"
 
 
-def test_recovery_of_a_single_server_keeps_an_earlier_copy_after_a_gap_in_the_numbers(alone):
+def test_recovery_does_not_overwrite_an_old_backup_when_backup_numbers_have_a_gap(alone):
     ok("recover", "--new-cluster", "--yes", "--data", alone)
     (alone / "server.old-1").rename(alone / "server.old-2")  # as if the user had deleted the first of two
     recovered_cluster = bootstrap_record_in(alone).cluster

@@ -135,7 +135,7 @@ def test_erasing_on_one_server_warns_about_copies_on_the_others(data):
     assert holding(alone, "tchau") == [alone / "server.db"]
 
 
-def test_text_is_erased_from_the_files_of_the_first_version(tmp_path, read_all):
+def test_erase_command_works_on_a_data_folder_from_the_first_release(tmp_path, read_all):
     old = unpacked("data", tmp_path)
     erase(old, "segredo de ana", "--yes")
     assert holding(old, "segredo de ana") == []
@@ -162,13 +162,13 @@ def test_ambiguous_or_unconfirmed_erase_changes_nothing(data, monkeypatch, argum
     assert read_contents(DataFolder(data)).identities == before
 
 
-def test_minority_is_refused_because_it_may_lack_acknowledged_messages(data):
+def test_erase_is_refused_if_only_a_minority_of_servers_is_present(data):
     for name in ("s1", "s2"):
         shutil.rmtree(data / "servers" / name)
     assert "Only 1 of the 3" in erase(data, SECRET, "--yes", status=1).stderr
 
 
-def test_erase_refuses_a_log_in_a_stream_and_suggests_a_workaround(data):
+def test_erase_refuses_a_log_stored_in_nats_and_suggests_moving_it_to_disk(data):
     alone = shutil.copytree(data / "servers" / "s2", data.parent / "alone")
     with closing(ServerStore(alone)) as store:
         store.store_stream_position(3, 5)

@@ -26,7 +26,7 @@ def port_for(*arguments):
     return options.base_port
 
 
-def test_own_cluster_takes_precedence_over_the_default_ports(neighbour, monkeypatch, tmp_path, capsys):
+def test_commands_prefer_the_users_own_cluster_to_one_on_the_default_ports(neighbour, monkeypatch, tmp_path, capsys):
     (tmp_path / "control.json").touch()
     monkeypatch.setattr(find_cluster, "find_running", lambda _file: {"broker": "tcp://127.0.0.1:5655"})
     assert (port_for("admin", "list"), port_for("chat"), port_for("chat", "--base-port", "5555")) == (5655, 5655, 5555)
@@ -34,18 +34,18 @@ def test_own_cluster_takes_precedence_over_the_default_ports(neighbour, monkeypa
     assert capsys.readouterr().err == ""
 
 
-def test_other_cluster_is_used_with_a_warning(neighbour, capsys):
+def test_commands_fall_back_to_a_cluster_on_the_default_ports_with_a_warning(neighbour, capsys):
     assert port_for("admin", "list") == 5555
     assert control._host_of_other_cluster(parse(["status"])) == "127.0.0.1"
     assert capsys.readouterr().err.count("may be someone else's") == 2
 
 
-def test_exec_only_reports_another_cluster(neighbour, capsys):
+def test_exec_command_refuses_to_control_someone_elses_cluster(neighbour, capsys):
     assert main(["exec", "kill s3"]) == 4
     assert "Another cluster is running at 127.0.0.1:5555" in capsys.readouterr().err
 
 
-def test_commands_suggested_for_another_cluster_reach_it(monkeypatch, tmp_path, capsys):
+def test_commands_suggested_for_someone_elses_cluster_run_successfully(monkeypatch, tmp_path, capsys):
     script = tmp_path / "script.txt"
     script.write_text("/users\n", "utf-8")
     with taught_cluster() as (cluster, _phones):
@@ -58,7 +58,7 @@ def test_commands_suggested_for_another_cluster_reach_it(monkeypatch, tmp_path, 
             assert main([*command, "--base-port", port]) == 0, command
 
 
-def test_shell_commands_accept_leader(capsys):
+def test_cli_commands_accept_leader_as_an_alias_for_the_coordinator(capsys):
     with taught_cluster() as (cluster, _phones):
         flags = ["--base-port", cluster.broker.rpartition(":")[2], "--json"]
         assert main(["admin", "show", "leader", *flags]) == 0

@@ -23,7 +23,7 @@ def test_list_of_lessons_is_printed_as_json():
     assert LESSON in {row["name"] for row in json.loads(run("play", "--json").stdout)["rows"]}
 
 
-def test_lesson_is_played_to_its_end():
+def test_play_command_runs_a_protocol_script_to_the_end():
     finished = run("play", LESSON, "--lang", "en", commands="\n" * 3 + "next 100\n")
     assert finished.returncode == 0
     assert "s1 gets append" in finished.stdout

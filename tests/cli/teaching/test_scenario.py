@@ -44,7 +44,7 @@ def test_scenarios_are_listed_as_json(called):
     assert [row["name"] for row in json.loads(called("list", "--json")[1])["rows"]] == names()
 
 
-def test_run_prints_each_rule_and_the_verdict(tmp_path):
+def test_scenario_run_prints_each_check_result_and_the_verdict(tmp_path):
     journal = tmp_path / "run.jsonl"
     picture = tmp_path / "run.svg"
     files = ("--journal", journal, "--svg", picture)
@@ -61,7 +61,7 @@ def test_run_prints_each_rule_and_the_verdict(tmp_path):
     assert all(words in picture.read_text("utf-8") for words in ("The first election", ">announces itself<"))
 
 
-def test_unwritable_picture_is_reported_before_the_scenario_runs(tmp_path, called, monkeypatch):
+def test_unwritable_svg_path_is_reported_before_the_scenario_runs(tmp_path, called, monkeypatch):
     monkeypatch.setattr(ScenarioCluster, "_start", lambda self: pytest.fail("it ran"))
     status, told, complaint = called("run", "first-election", "--svg", tmp_path / "none" / "x.svg")
     assert (status, told) == (1, "")
@@ -69,7 +69,7 @@ def test_unwritable_picture_is_reported_before_the_scenario_runs(tmp_path, calle
     assert "--svg" in complaint
 
 
-def test_picture_and_journal_cannot_be_the_same_file(tmp_path, called):
+def test_scenario_refuses_the_same_path_for_svg_and_journal_output(tmp_path, called):
     both = tmp_path / "run.jsonl"
     both.write_text("old", "utf-8")
     status, _told, complaint = called("run", "first-election", "--journal", both, "--svg", tmp_path / "." / "run.jsonl")
@@ -78,7 +78,7 @@ def test_picture_and_journal_cannot_be_the_same_file(tmp_path, called):
     assert both.read_text("utf-8") == "old"
 
 
-def test_run_that_cannot_start_keeps_the_old_picture(tmp_path, called, monkeypatch):
+def test_scenario_that_fails_to_start_keeps_the_existing_svg_file(tmp_path, called, monkeypatch):
     def fail(self):
         raise StartError("no room")
 
@@ -90,7 +90,7 @@ def test_run_that_cannot_start_keeps_the_old_picture(tmp_path, called, monkeypat
     assert [file.read_text("utf-8") for file in tmp_path.iterdir()] == [old]
 
 
-def test_picture_does_not_overwrite_an_unrelated_file(tmp_path, called):
+def test_scenario_svg_output_does_not_overwrite_an_unrelated_file(tmp_path, called):
     thesis = tmp_path / "x.svg"
     thesis.write_text("words", "utf-8")
     status, told, complaint = called("run", "first-election", "--svg", thesis)
@@ -122,7 +122,7 @@ def test_cluster_that_cannot_start_gives_the_verdict_unknown(called, monkeypatch
     assert "no room" in told
 
 
-def test_check_reports_an_error_with_its_line_and_key(tmp_path, called):
+def test_scenario_check_command_reports_the_line_and_name_of_a_misspelled_key(tmp_path, called):
     file = tmp_path / "mine.toml"
     good = (BUILT_IN / "first-election.toml").read_text("utf-8")
     file.write_text(good, "utf-8")

@@ -95,7 +95,7 @@ def test_text_output_lists_and_counts_the_violations(ran, capsys, tmp_path):
 
 
 @pytest.mark.parametrize("flags", [[], ["--json"]], ids=" ".join)
-def test_campaign_continues_if_a_replay_file_cannot_be_written(ran, capsys, monkeypatch, flags):
+def test_simulation_continues_if_a_replay_file_cannot_be_written(ran, capsys, monkeypatch, flags):
     def full(report, folder, tell):
         raise OSError("disk full")
 

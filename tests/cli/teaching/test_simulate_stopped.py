@@ -51,7 +51,7 @@ def _group_is_gone(pid):
 @pytest.mark.parametrize(
     "number", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.nightly("a second signal"))]
 )
-def test_stopped_campaign_leaves_no_process_behind(tell, number):
+def test_interrupted_simulation_leaves_no_process_behind(tell, number):
     command = [sys.executable, "-m", "coreto", "simulate", "--seeds", "0-9999", "--jobs", "2", "--lang", "en"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True) as process:
         try:

@@ -43,7 +43,7 @@ def test_tour_prints_its_verdict_as_json(tmp_path):
     assert {"stored", "happened", "clocks"} <= {row["rule"] for row in data["rules"]}
 
 
-def test_unusable_folder_gives_a_clear_error(tmp_path):
+def test_tour_reports_an_error_for_an_unusable_output_folder(tmp_path):
     (tmp_path / "file").write_text("")
     finished = run("tour", "--fast", "--out", tmp_path / "file", "--lang", "en")
     assert finished.returncode == 1
@@ -69,7 +69,7 @@ def test_clock_summary_matches_the_clock_readings(offsets, words):
     assert words in correction_sentence({f"s{number}": (offset, 0.001) for number, offset in enumerate(offsets)})
 
 
-def test_terminal_shows_passed_checks_on_one_line():
+def test_tour_summarizes_passed_checks_on_one_line_in_a_terminal():
     rules = RuleResult("stored", "hold", (), 0), RuleResult("once", "break", (), 0)
     report = ScenarioReport("tour", "unknown", "valid", 1.0, rules)
     passed, *rest = verdict_lines(report, is_terminal=False)

@@ -49,7 +49,7 @@ def capture(tmp_path):
     return path
 
 
-def test_summary_lists_roles_and_marks_inferred_ones(ran, capture):
+def test_capture_summary_lists_host_roles_and_marks_those_that_were_inferred(ran, capture):
     lines = [" ".join(line.split()) for line in ran("tap", capture).out.splitlines()]
     assert any(line.startswith("alfa 10.0.0.11 ≈ server PUB, REP, REQ, SUB") for line in lines)
     assert any(line.startswith("broker 10.0.0.2 ≈ broker DEALER :5556, ROUTER :5555") for line in lines)
@@ -60,7 +60,7 @@ def test_summary_lists_roles_and_marks_inferred_ones(ran, capture):
     assert "alfa saiu do ar ou fechou a conexão" in ran("tap", capture, "--lang", "pt").out
 
 
-def test_json_has_the_documented_keys(ran, capture):
+def test_capture_summary_json_lists_hosts_formats_announcements_and_findings(ran, capture):
     data = json.loads(ran("tap", capture, "--json").out)
     assert {host["address"]: host["role"] for host in data["hosts"]} == ROLES
     assert (data["formats"], data["lamport"], data["coordinator"]) == (["msgpack"], "tick", "beta")
@@ -75,7 +75,7 @@ def test_compressed_pcapng_without_a_suffix_gives_the_same_messages(ran, capture
     assert "bia" in ran("diagram", tmp_path / "other").out
 
 
-def test_proto_files_and_corrections_are_found_beside_the_capture_or_in_the_project(ran, tmp_path):
+def test_tap_finds_proto_and_config_files_next_to_the_capture_or_in_the_project(ran, tmp_path):
     def read(*flags):
         data = json.loads(ran("tap", tmp_path / "run.pcap", "--json", *flags).out)
         return data["lamport"], [host["name"] for host in data["hosts"] if host["corrected"]]
@@ -93,7 +93,7 @@ def test_proto_files_and_corrections_are_found_beside_the_capture_or_in_the_proj
     assert read() == ("tick", ["ana"])
 
 
-def test_mistake_in_the_corrections_names_its_line(ran, capture, tmp_path):
+def test_error_in_the_tap_config_is_reported_with_its_line_number(ran, capture, tmp_path):
     (tmp_path / "check.toml").write_text('[tap]\nlamprot = "x"\n')
     assert re.search(r"check.toml:2: .*lamport", ran("tap", capture, status=2).err)
 
@@ -126,7 +126,7 @@ def test_truncated_capture_is_still_summarised_and_drawn(ran, capture):
     assert ("bia" in drawn.out, drawn.err.count("truncated")) == (True, 1)
 
 
-def test_capture_without_zeromq_says_so(ran, capture):
+def test_tap_reports_that_a_capture_has_no_zeromq_messages(ran, capture):
     wire = Wire()
     wire.tcp("10.0.0.1", "10.0.0.2", 80)[0].write(b"GET / HTTP/1.1\r\n")
     capture.write_bytes(pcap(wire.packets))
@@ -134,7 +134,7 @@ def test_capture_without_zeromq_says_so(ran, capture):
     assert "Non-ZeroMQ connections: 1" in ran("diagram", capture, status=1).err
 
 
-def test_capture_views_omit_coreto_details_and_nonexistent_brokers(ran, capture):
+def test_diagrams_of_third_party_captures_omit_coreto_terms_and_absent_brokers(ran, capture):
     wire = Wire()
     near, far = wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
     for clock, kind in enumerate(["append", "ack", "announcement", "requests", "promise"]):
@@ -160,7 +160,7 @@ def test_diagram_can_be_filtered_by_announcement_channel_or_kind(ran, capture):
     assert {arrow["label"] for arrow in drawn("--kinds", "history", "--from", "+0s")["arrows"]} == {"history"}
 
 
-def test_decreasing_lamport_timestamp_is_drawn(ran, capture):
+def test_diagram_flags_a_decreasing_lamport_timestamp(ran, capture):
     system = System().chat()
     system.clocks["ana"] = 0
     system.request("ana", "alfa", "list")
@@ -176,7 +176,7 @@ def test_plot_has_the_clocks_reply_times_and_rates_of_a_capture(ran, capture):
     assert [mark["words"] for mark in series["coordinators"]] == ["≈ alfa", "≈ beta"]
 
 
-def test_exported_journal_is_drawn_like_the_capture_and_has_values_from_the_first_message_on(ran, capture, tmp_path):
+def test_journal_exported_from_a_capture_keeps_payloads_and_gives_the_same_diagram(ran, capture, tmp_path):
     journal = tmp_path / "run.jsonl"
     ran("export", "lines", capture, "--output", journal)
     assert ran("diagram", journal).out == ran("diagram", capture).out
@@ -190,7 +190,7 @@ def test_exported_journal_is_drawn_like_the_capture_and_has_values_from_the_firs
     assert "is a journal" in ran("tap", journal, status=1).err
 
 
-def test_rotated_files_are_one_capture(ran, capture, tmp_path):
+def test_rotated_pcap_files_are_read_as_one_capture(ran, capture, tmp_path):
     packets = story()
     for name, part in (("a.pcap", packets[:100]), ("b.pcap", packets[100:])):
         (tmp_path / name).write_bytes(pcap(part))
@@ -198,12 +198,12 @@ def test_rotated_files_are_one_capture(ran, capture, tmp_path):
         assert ran(word, tmp_path / "a.pcap", tmp_path / "b.pcap") == ran(word, capture)
 
 
-def test_capture_too_large_for_a_picture_gives_a_notice(ran, capture, monkeypatch):
+def test_diagram_of_an_oversized_capture_warns_that_only_the_last_messages_are_shown(ran, capture, monkeypatch):
     monkeypatch.setattr(command, "EVENTS_MAX", 10)
     assert re.search(r"Only the last \d+ of the \d+ messages", ran("diagram", capture).err)
 
 
-def test_large_capture_is_drawn_from_a_temporary_file_like_a_small_one(ran, capture, monkeypatch):
+def test_capture_buffered_on_disk_gives_the_same_diagram_and_plot_as_in_memory(ran, capture, monkeypatch):
     small = [ran(word, capture) for word in ("diagram", "plot")]
     monkeypatch.setattr(recent_events, "IN_MEMORY_EVENTS_MAX", 10)
     monkeypatch.setattr(recent_events, "BLOCK_EVENTS", 64)
@@ -221,7 +221,7 @@ def test_summary_shortens_long_lists_and_suggests_each_fix_once(ran, capture):
     assert ("(listed by --json): 30." in shown, "36 more of this kind" in shown) == (True, True)
 
 
-def test_untrusted_text_is_escaped(ran, capture):
+def test_untrusted_text_in_a_capture_is_escaped_in_terminal_svg_and_html_output(ran, capture):
     system = System()
     system.announce("alfa", HOSTILE)
     system.request("ana", "alfa", HOSTILE, HOSTILE, answered=False)
@@ -235,7 +235,7 @@ def test_untrusted_text_is_escaped(ran, capture):
     assert "<img src=x" not in ran("export", "page", capture).out
 
 
-def test_open_serves_a_capture(capture):
+def test_open_command_serves_a_packet_capture_over_http(capture):
     with start("open", "--no-browser", capture) as program:
         try:
             address = re.search(r"http://\S+", program.stderr.readline())[0]

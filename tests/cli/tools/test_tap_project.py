@@ -46,7 +46,7 @@ def column(rows, key):
 
 
 @pytest.mark.nightly("builds Coreto's image; CI kills and cuts a small project")
-def test_coreto_itself_survives_a_kill_and_a_cut(engine, tmp_path):
+def test_tapped_coreto_cluster_survives_a_server_kill_and_a_network_cut(engine, tmp_path):
     """This builds and starts `build/compose.yaml`."""
     folder = tmp_path / "coreto"
     for name in ("app", "docs", "build"):
@@ -91,7 +91,7 @@ def test_coreto_itself_survives_a_kill_and_a_cut(engine, tmp_path):
     assert (left_behind(engine, name), tap.runs()) == ([], [])
 
 
-def test_commands_report_exits_unknown_names_and_mistakes(engine, tmp_path):
+def test_tap_reports_exited_containers_unresolved_hosts_and_invalid_commands(engine, tmp_path):
     port = free_base_port()
     with Tapping(project(tmp_path, LOOKING.format(port=port)), tmp_path, "--no-page", "--publish") as tap:
         assert sorted(column(tap.wait_for("/findings", lambda rows: len(rows) >= 2), "text")) == [
@@ -139,7 +139,7 @@ def other_thread(pid):
 
 
 @pytest.mark.parametrize("name", ["SIGINT", pytest.param("SIGHUP", marks=pytest.mark.nightly("a second signal"))])
-def test_ctrl_c_or_a_closed_terminal_cleans_up_everything(engine, tmp_path, name):
+def test_tap_removes_its_containers_on_ctrl_c_or_when_the_terminal_closes(engine, tmp_path, name):
     with Tapping(project(tmp_path), tmp_path) as tap:
         tap.ask("/pause idle")
         (started,) = tap.runs()
@@ -150,7 +150,7 @@ def test_ctrl_c_or_a_closed_terminal_cleans_up_everything(engine, tmp_path, name
 
 
 @pytest.mark.nightly("starts three taps; CI sees that a stopped one leaves nothing")
-def test_next_start_cleans_up_after_a_killed_tap_but_not_a_running_one(engine, tmp_path):
+def test_tap_removes_containers_left_by_a_killed_run_but_not_those_of_a_live_run(engine, tmp_path):
     folder = project(tmp_path)
     with Tapping(folder, tmp_path, "--no-page") as living:
         living.ask("/status")
@@ -168,7 +168,7 @@ def test_next_start_cleans_up_after_a_killed_tap_but_not_a_running_one(engine, t
 
 
 @pytest.mark.nightly("CI has the refusals and a failing build without the command, in tests/tools/compose")
-def test_refused_project_and_failed_build_say_why(engine, tmp_path):
+def test_tap_explains_forbidden_compose_options_and_failed_image_builds(engine, tmp_path):
     folder = project(tmp_path, "services: {web: {build: ., privileged: true, pid: host}}")
     done = run("tap", folder, "--lang", "en")
     assert done.returncode == 1

@@ -152,12 +152,12 @@ def test_journals_of_several_machines_are_merged_into_one_diagram(run, tmp_path)
     assert json.loads(out)["lanes"] == json.loads(run("diagram", KILL, "--json")[1])["lanes"]
 
 
-def test_diagram_names_the_rule_of_its_lamport_clocks(run):
+def test_diagram_states_which_lamport_clock_update_rule_it_uses(run):
     assert "receiving takes the greater" in run("diagram", KILL, "--svg", "-")[1]
     assert "as in textbooks" in run("diagram", KILL, "--by-the-book", "--svg", "-")[1]
 
 
-def test_textbook_diagram_has_different_lamport_timestamps(run):
+def test_by_the_book_flag_changes_the_lamport_timestamps_in_a_diagram(run):
     course, book = (json.loads(run("diagram", KILL, "--json", *flags)[1]) for flags in ((), ("--by-the-book",)))
     assert len(book["dots"]) == len(course["dots"])
     assert book["dots"] != course["dots"]

@@ -62,7 +62,7 @@ def test_restarted_broker_sends_requests_after_one_heartbeat():
     assert broker.copies() == [("a", -1)]
 
 
-def test_frame_contains_a_unique_number_and_the_incarnation_number_of_the_receiving_server(broker):
+def test_broker_frames_carry_a_sequence_number_and_the_target_servers_incarnation(broker):
     for _ in range(3):
         broker.request(READ)
     broker.ready("a", leads=True, incarnation=2)
@@ -73,14 +73,14 @@ def test_frame_contains_a_unique_number_and_the_incarnation_number_of_the_receiv
     assert {frame.incarnation for frame in broker.frames[3:]} == {1, 2}
 
 
-def test_requests_handled_together_share_frames(broker):
+def test_broker_batches_simultaneous_requests_into_frames(broker):
     for number in range(ITEMS_PER_FRAME + 1):
         broker.machine.on_request(client(str(number)), WRITE, broker.now)
     broker.flush()
     assert [len(frame.items) for frame in broker.frames] == [ITEMS_PER_FRAME, 1]
 
 
-def test_request_is_sent_unchanged(broker):
+def test_broker_forwards_a_request_unchanged(broker):
     raw = request("login", user="ana", extra=[1, 2])
     broker.request(raw)
     assert broker.work["a"][0].incoming == read(raw)
@@ -194,7 +194,7 @@ def test_servers_of_another_cluster_get_no_requests_and_must_stop(broker):
     assert [(event.sender, event.other) for event in refused] == [("d", "c2")], "reported once"
 
 
-def test_restarted_broker_gives_no_requests_to_a_cluster_that_started_meanwhile():
+def test_restarted_broker_routes_to_its_previous_cluster_rather_than_a_new_one():
     """M7. Its heartbeat arrives first."""
     broker = Broker()
     broker.ready("d", leads=True, counter=9, cluster="c2", was_served=False)
@@ -218,7 +218,7 @@ def test_writes_are_numbered_and_carry_the_number_of_the_oldest_unanswered_write
     assert keys == [RequestKey(SESSION_ID, n, floor) for n, floor in ((1, 1), (2, 1), (3, 1), (4, 1), (5, 3))]
 
 
-def test_write_with_an_unknown_outcome_is_not_counted_as_waiting(broker):
+def test_timed_out_write_no_longer_counts_as_the_oldest_unanswered_write(broker):
     broker.request(WRITE)
     broker.wait(4.6, "a", "b", "c")
     broker.copies()
@@ -226,7 +226,7 @@ def test_write_with_an_unknown_outcome_is_not_counted_as_waiting(broker):
     assert broker.work["a"][0].key == RequestKey(SESSION_ID, 2, 2)
 
 
-def test_every_copy_of_a_write_has_the_same_number(broker):
+def test_broker_resends_a_write_with_the_same_sequence_number(broker):
     broker.request(WRITE)
     broker.answer("a", 1, "unknown")
     numbers = {item.key.seq for items in broker.work.values() for item in items if item.key}
@@ -234,7 +234,7 @@ def test_every_copy_of_a_write_has_the_same_number(broker):
     assert sum(map(len, broker.work.values())) == 2
 
 
-def test_read_is_sent_without_a_broker_key(broker):
+def test_broker_forwards_reads_without_a_deduplication_key(broker):
     broker.request(READ)
     assert [item.key for items in broker.work.values() for item in items] == [None]
 

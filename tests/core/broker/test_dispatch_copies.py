@@ -41,7 +41,7 @@ def test_request_refused_for_lack_of_a_coordinator_is_sent_to_another_server(bro
     assert broker.take_reply_codes() == []
 
 
-def test_repeated_refusal_of_the_same_copy_counts_only_once():
+def test_broker_ignores_duplicate_refusals_of_one_forwarding_attempt():
     """The only remaining server refused the first copy, and has received the second one."""
     broker = opened_broker("a")
     broker.request(WRITE)
@@ -103,7 +103,7 @@ def test_at_most_three_copies_of_a_request_are_sent(broker):
     assert len(broker.copies()) <= DEFAULTS.copies_max
 
 
-def test_no_copy_of_a_request_is_sent_with_less_than_a_second_left(broker):
+def test_broker_does_not_resend_a_request_shortly_before_its_deadline(broker):
     broker.request(WRITE)
     broker.copies()
     broker.wait(DEFAULTS.broker_budget - DEFAULTS.copy_left_min + 0.1, "a", "b", "c")
@@ -150,7 +150,7 @@ def test_client_gets_the_refusal_if_every_copy_is_refused(broker):
     assert broker.take_reply_codes() == [("x", "no_quorum")]
 
 
-def test_outcome_stays_unknown_after_a_late_refusal_of_a_lost_copy(broker):
+def test_write_outcome_stays_unknown_if_the_same_server_later_refuses_it(broker):
     """The server may have answered another copy, or in another run."""
     broker.request(WRITE)
     broker.answer("a", 1, "unknown")
@@ -179,7 +179,7 @@ def test_unsent_write_is_refused_if_no_server_is_alive():
     assert broker.copies() == [], "never logged afterwards"
 
 
-def test_outcome_of_a_read_is_never_unknown(broker):
+def test_unanswered_read_fails_with_no_coordinator_instead_of_an_unknown_outcome(broker):
     """§8: the answer is no_quorum or no_coordinator."""
     broker.request(READ)
     broker.broken("a")
@@ -190,7 +190,7 @@ def test_outcome_of_a_read_is_never_unknown(broker):
 
 
 @pytest.mark.parametrize("service", sorted(MEMBERSHIP_CHANGES))
-def test_outcome_of_a_sent_change_of_the_members_is_unknown_if_no_server_answers(broker, service):
+def test_forwarded_membership_change_has_an_unknown_outcome_if_no_server_answers(broker, service):
     """The coordinator may have made the change before it stopped."""
     broker.request(request(service, name="s1"))
     broker.broken("a")
@@ -231,7 +231,7 @@ def test_only_servers_with_unanswered_requests_are_probed(broker):
     assert broker.probes == []
 
 
-def test_copies_that_could_not_be_sent_do_not_count_towards_the_limit(broker):
+def test_failed_sends_do_not_count_towards_the_brokers_retry_limit(broker):
     broker.request(WRITE)
     for _dead in range(DEFAULTS.copies_max):
         ((name, _),) = broker.copies()
@@ -307,7 +307,7 @@ def test_request_is_not_resent_to_a_server_that_connects_just_before_the_deadlin
     assert broker.take_reply_codes() == [("x", "unknown")]
 
 
-def test_unsent_copy_of_an_answered_request_is_not_sent_again():
+def test_broker_does_not_retry_a_failed_send_once_the_request_is_answered():
     broker = opened_broker("a", "b")
     broker.request(WRITE)
     broker.answer("a", 1, "ok", index=3)

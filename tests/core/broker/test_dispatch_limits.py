@@ -59,7 +59,7 @@ def test_burst_of_the_longest_requests_is_sent_in_frames_that_a_server_accepts(r
     assert max(len(write_backend(frame)) for frame in broker.frames) < FRAME_BYTES_PEER
 
 
-def test_waiting_reads_leave_room_for_other_requests():
+def test_broker_still_forwards_status_requests_when_blocked_reads_reach_the_limit():
     broker = Broker()
     broker.ready("a", leads=True)
     for number in range(BLOCKED_READS_MAX):
@@ -216,7 +216,7 @@ def test_status_contains_the_number_of_open_requests(broker):
     assert status["servers"] == ["a", "b", "c"]
 
 
-def test_idle_broker_has_no_deadline():
+def test_idle_broker_schedules_no_timer():
     broker = Broker()
     assert broker.machine.deadline() == float("inf")
     broker.request(READ)

@@ -74,7 +74,7 @@ def test_each_client_gets_its_own_answer_if_answers_arrive_out_of_order(table):
     assert table.replies == [("c", b"3"), ("a", b"1"), ("b", b"2")]
 
 
-def test_second_answer_is_ignored(table):
+def test_duplicate_reply_from_an_external_server_is_ignored(table):
     table.request()
     table.answer(1)
     table.answer(1)
@@ -82,12 +82,12 @@ def test_second_answer_is_ignored(table):
     assert table.replies == [("x", BODY)]
 
 
-def test_answer_without_a_request_is_ignored(table):
+def test_unsolicited_reply_from_an_external_server_is_ignored(table):
     table.answer(7)
     assert table.replies == []
 
 
-def test_sent_request_is_never_repeated(table):
+def test_request_to_an_external_server_is_never_resent(table):
     table.request()
     for _ in range(20):
         table.wait(BUDGET / 10)
@@ -142,7 +142,7 @@ def test_waiting_request_is_sent_when_a_server_connects():
     assert [number for number, _ in table.sent] == [1, 2]
 
 
-def test_deadline_is_the_time_limit_of_the_oldest_request(table):
+def test_broker_timer_is_set_to_the_timeout_of_the_oldest_request(table):
     table.request()
     assert table.machine.deadline() == pytest.approx(table.now + BUDGET)
 
@@ -158,7 +158,7 @@ def test_request_above_the_limit_is_refused_because_of_overload():
     assert len(table.sent) == PENDING_MAX
 
 
-def test_answered_request_makes_room_for_another():
+def test_broker_accepts_a_new_request_once_a_pending_one_frees_a_slot():
     table = Table(room=PENDING_MAX)
     for number in range(PENDING_MAX):
         table.machine.on_request((b"%d" % number, b""), RAW, table.now)
@@ -200,12 +200,12 @@ def test_our_servers_serve_all_clients_while_no_external_server_is_connected():
     ("route", "raw"),
     [(NUMBERED, RAW), (REQ, request("history", channel="geral"))],
 )
-def test_client_that_uses_features_of_our_servers_gets_answers_from_our_servers(route, raw):
+def test_request_using_coreto_extensions_is_not_routed_to_an_external_server(route, raw):
     machine = ExternalDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
     assert not machine.assign_request(route, raw, is_reachable=True)
 
 
-def test_client_of_an_external_server_finds_everything_that_it_stored_there():
+def test_broker_routes_a_clients_writes_and_history_reads_to_the_same_external_server():
     """The starter client gives each write an id, and reads the history."""
     machine = ExternalDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
     for raw in (
@@ -228,6 +228,6 @@ def test_active_client_stays_with_its_server_when_many_others_connect(monkeypatc
     assert beside(b"a", b"b", b"c", b"b", b"d", b"b") == [True, False, True, False, False, False]
 
 
-def test_number_of_remembered_clients_is_limited(monkeypatch):
+def test_brokers_table_of_client_to_server_assignments_is_bounded(monkeypatch):
     monkeypatch.setattr(external_servers, "CLIENTS_MAX", 2)
     assert beside(b"a", b"b", b"c", b"d", b"b") == [True, False, True, False, True], "b was forgotten"

@@ -36,7 +36,7 @@ def test_requests_after_a_burst_are_limited_to_the_configured_rate(rate_limit):
     assert sum(admitted(rate_limit, 5, eighth / 8) for eighth in range(1, 81)) == 10 * RATE
 
 
-def test_client_can_send_at_most_one_burst_after_a_pause(rate_limit):
+def test_idle_client_accumulates_at_most_one_burst_of_rate_limit_tokens(rate_limit):
     admitted(rate_limit, 1000, 0.0)
     assert admitted(rate_limit, 1000, 3600.0) == BURST
 
@@ -83,7 +83,7 @@ def test_refusals_are_sent_immediately_if_too_many_are_waiting(rate_limit):
     assert len(rate_limit.pop_due_refusals(0.0)) == 5
 
 
-def test_least_recently_active_client_is_removed_first(rate_limit):
+def test_rate_limiter_evicts_the_least_recently_active_client(rate_limit):
     admitted(rate_limit, 1000, 0.0)
     for number in range(CLIENTS_MAX):
         rate_limit.take_token(str(number).encode(), 0.0)
@@ -121,7 +121,7 @@ def test_client_can_write_while_others_on_its_machine_exceed_the_rate_limit(rate
     assert all(rate_limit.take_token(b"ana", 20 + second, "10.0.0.7") for second in range(10))
 
 
-def test_refused_connection_may_write_again_after_a_pause(rate_limit):
+def test_rate_limited_connection_can_write_again_after_a_pause(rate_limit):
     clients = [str(number).encode() for number in range(50)]
     written(rate_limit, clients, 20)
     rested = 20 + REFUSAL_DELAY_MAX + FLOOD_SECONDS

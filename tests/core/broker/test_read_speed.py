@@ -23,7 +23,7 @@ def read(broker, count, slow="", *, is_lost=False):
     return [data["from"] for _client, data in replies], slow_copies
 
 
-def test_slow_server_is_retried_without_delaying_a_client():
+def test_broker_probes_a_slow_server_while_faster_ones_answer_the_reads():
     broker = opened_broker(*NAMES)
     assert "b" in read(broker, 6, slow="b")[0]
     answerers, trials = read(broker, 12, slow="b")

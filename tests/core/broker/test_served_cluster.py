@@ -40,18 +40,18 @@ def role():
     return made
 
 
-def test_first_cluster_is_served_after_a_short_delay():
+def test_broker_accepts_the_first_cluster_it_sees_after_a_short_delay():
     role = Role()
     assert role.receive("ours") == "waits"
     assert role.wait(PATIENCE, "ours") == {"ours": "served"}
 
 
-def test_server_of_another_cluster_must_stop_while_the_served_one_is_alive(role):
+def test_broker_tells_servers_of_a_second_cluster_to_stop_while_the_first_is_alive(role):
     assert role.receive("other") == "waits"
     assert role.wait(PATIENCE + STEP, "ours", "other") == {"ours": "served", "other": "stops"}
 
 
-def test_restarted_role_serves_the_cluster_that_was_served_before():
+def test_restarted_broker_prefers_the_cluster_it_served_before():
     """Although it hears the other one first."""
     role = Role()
     assert role.receive("other") == "waits"
@@ -59,31 +59,31 @@ def test_restarted_role_serves_the_cluster_that_was_served_before():
     assert role.wait(PATIENCE + STEP, "other", "ours") == {"other": "stops", "ours": "served"}
 
 
-def test_deliberately_replaced_cluster_makes_room_for_the_next_one(role):
+def test_broker_switches_to_a_new_cluster_after_the_old_one_goes_silent(role):
     assert role.wait(REPLACE_AFTER - STEP, "next") == {"next": "waits"}, "its servers must not stop"
     assert role.wait(PATIENCE, "next") == {"next": "served"}
 
 
-def test_replacement_that_was_refused_before_waits_after_the_old_cluster_has_stopped(role):
+def test_previously_rejected_cluster_is_told_to_wait_once_the_old_cluster_stops(role):
     assert role.wait(3.0, "next", "ours")["next"] == "stops"
     role.wait(60.0, "ours")
     assert role.wait(REPLACE_AFTER - STEP, "next") == {"next": "waits"}
 
 
-def test_cluster_whose_servers_all_restart_is_served_immediately(role):
+def test_broker_accepts_its_cluster_immediately_after_all_servers_restart(role):
     role.now += REPLACE_AFTER - STEP
     assert role.receive("other") == "waits"
     assert role.receive("ours") == "served"
 
 
-def test_named_cluster_is_the_only_one_that_is_ever_served():
+def test_broker_pinned_to_a_cluster_id_rejects_all_other_clusters():
     role = Role("ours")
     assert role.wait(3 * REPLACE_AFTER, "other") == {"other": "stops"}
     assert role.receive("other", was_served=True) == "stops"
     assert role.receive("ours") == "served"
 
 
-def test_number_of_remembered_other_clusters_is_limited(role):
+def test_brokers_list_of_waiting_clusters_is_bounded(role):
     for number in range(3 * WAITING_MAX):
         role.receive(f"other{number}")
     assert len(role.machine._waiting) == WAITING_MAX

@@ -42,7 +42,7 @@ def test_topics_are_listed_together_with_the_channels(chat_server):
     assert "topics" not in chat_server.send("channels")
 
 
-def test_page_of_channels_has_the_topics_of_these_channels(chat_server):
+def test_paginated_channel_list_includes_only_the_topics_of_that_page(chat_server):
     for name in "abcd":
         chat_server.send("channel", channel=name, user="ana")
         chat_server.send("change_channel", user="ana", channel=name, topic=f"about {name}")
@@ -118,7 +118,7 @@ def test_channel_with_a_reused_name_starts_without_messages(chat_server, change)
     assert texts(chat_server, "estudo") == ["new"]
 
 
-def test_client_that_follows_a_channel_gets_all_messages_after_it_was_created_again(chat_server):
+def test_history_with_a_stale_cursor_returns_the_messages_of_a_recreated_channel(chat_server):
     """Simple clients only remember the number of the last message that they have shown."""
     chat_server.send("publish", user="ana", channel="estudo", message="second")
     first = chat_server.send("history", channel="estudo")
@@ -186,12 +186,12 @@ def test_unknown_user_cannot_change_a_channel():
     assert change(log_with_a_channel(), "nobody", "topic", "oi", keeps_creator=True) == "sender_unknown"
 
 
-def test_change_in_an_older_log_makes_its_author_the_creator():
+def test_first_user_to_change_a_channel_in_a_legacy_log_becomes_its_creator():
     log = log_with_a_channel()
     assert [change(log, user, "topic", "oi") for user in ("ana", "bia")] == ["", "not_creator"]
 
 
-def test_login_in_an_older_log_does_not_take_the_name_of_a_removed_channel():
+def test_legacy_log_refuses_a_login_with_the_name_of_a_removed_channel():
     log = log_with_a_channel()
     assert change(log, "ana", "remove") == ""
     assert outcome_summary(log.login("geral"))[1] == "name_is_channel"

@@ -48,7 +48,7 @@ def test_sequence_numbers_of_each_channel_have_no_gaps(log):
     assert outcome(log.publish()).seq == 4
 
 
-def test_direct_messages_are_counted_for_each_receiver(log):
+def test_direct_messages_have_separate_sequence_numbers_for_each_receiver(log):
     log.login("bia")
     assert outcome(log.message("ana", "bia")).seq == 1
     assert outcome(log.message("bia", "bia")).seq == 2

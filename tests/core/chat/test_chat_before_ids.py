@@ -32,7 +32,7 @@ def test_old_commands_produce_the_same_state_hash_as_before():
     assert old_log().chat.digest == DIGEST
 
 
-def test_members_from_an_old_log_stay_with_their_channel_when_its_former_name_is_used_again():
+def test_reusing_an_old_channel_name_does_not_affect_memberships_from_a_legacy_log():
     log = old_log()
     before = positions(log)
     assert before.keys() == {"b", "@ana"}

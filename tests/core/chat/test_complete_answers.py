@@ -106,7 +106,7 @@ class School(Log):
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_random_class_of_300_matches_the_model(seed):
+def test_conversation_list_matches_a_model_under_random_activity_by_300_users(seed):
     chance = random.Random(seed)
     school = School()
     channels = [f"c{number}" for number in range(PLACES_MAX - 1 + seed)]
@@ -131,7 +131,7 @@ def test_random_class_of_300_matches_the_model(seed):
 
 
 @around(UNREAD_MAX)
-def test_question_stays_listed_behind_later_messages_that_were_read(size):
+def test_unread_conversation_stays_listed_after_many_newer_messages_in_another(size):
     school = School()
     school.post("u001", "@u001")
     school.post("u299", "@u299", size)
@@ -151,7 +151,7 @@ def test_every_sender_is_listed_however_many_users_there_are(size):
 
 
 @around(NEW_CHAT_MESSAGES_MAX // UNREAD_MAX)
-def test_long_unopened_chats_are_paged(size):
+def test_conversation_list_is_paginated_when_unopened_chats_have_many_messages(size):
     school = School()
     for user in school.others[:size]:
         school.post(user, f"@{user}", UNREAD_MAX)
@@ -161,7 +161,7 @@ def test_long_unopened_chats_are_paged(size):
 
 @around(SKIPPED_MAX + UNREAD_MAX - 1)
 @pytest.mark.parametrize(("place", "flooder"), [("geral", "u002"), ("@u001", READER)])
-def test_conversation_stays_listed_after_a_flood_of_uncounted_messages(size, place, flooder):
+def test_conversation_stays_listed_after_a_flood_of_own_or_ignored_messages(size, place, flooder):
     school = School()
     school.join_new("geral")
     school.post("u001", place)
@@ -170,7 +170,7 @@ def test_conversation_stays_listed_after_a_flood_of_uncounted_messages(size, pla
 
 
 @around(IGNORED_MAX)
-def test_ignored_users_are_left_out_and_too_many_make_the_answer_partial(size):
+def test_conversation_list_omits_ignored_users_and_is_marked_partial_if_there_are_too_many(size):
     school = School()
     for user in school.others:
         school.post(user, f"@{user}")
@@ -180,7 +180,7 @@ def test_ignored_users_are_left_out_and_too_many_make_the_answer_partial(size):
 
 
 @around(PLACES_MAX)
-def test_requested_conversations_that_do_not_fit_are_omitted_again(size):
+def test_requested_conversations_that_do_not_fit_in_the_reply_are_listed_as_omitted(size):
     school = School()
     names = [f"@{user}" for user in school.others[:size]]
     for name in names:
@@ -190,7 +190,7 @@ def test_requested_conversations_that_do_not_fit_are_omitted_again(size):
 
 
 @around(5)
-def test_too_many_read_positions_make_the_list_partial(size, monkeypatch):
+def test_conversation_list_is_marked_partial_if_there_are_too_many_read_positions(size, monkeypatch):
     monkeypatch.setattr(conversations, "READ_POSITIONS_MAX", 5)
     school = School()
     for number in range(size):
@@ -199,13 +199,13 @@ def test_too_many_read_positions_make_the_list_partial(size, monkeypatch):
 
 
 @around(ACTIVE_MAX)
-def test_long_list_of_active_users_is_partial(size):
+def test_active_user_list_is_truncated_and_marked_partial_above_its_limit(size):
     state = School(size + 1).compare()
     assert (len(state.active), state.active_partial) == (min(size, ACTIVE_MAX), size > ACTIVE_MAX)
 
 
 @around(300)
-def test_active_users_are_partial_until_the_forgotten_ones_have_expired(size, monkeypatch):
+def test_active_user_list_is_marked_partial_until_evicted_entries_would_have_expired(size, monkeypatch):
     monkeypatch.setattr(activity, "REMEMBERED_MAX", 300)
     school = School(size)
     assert school.compare().active_partial == (size > 300)
@@ -215,7 +215,7 @@ def test_active_users_are_partial_until_the_forgotten_ones_have_expired(size, mo
 
 
 @pytest.mark.parametrize(("flood", "partial_answers"), [(520, [False, False]), (2000, [True, False])])
-def test_restarted_server_finds_the_active_users_behind_a_flood(flood, partial_answers):
+def test_server_rebuilds_the_active_user_list_after_a_message_flood_and_a_restart(flood, partial_answers):
     school = School()
     school.post("u001", "@u001", flood)
     assert not school.compare().active_partial
@@ -233,7 +233,7 @@ def test_history_is_paged(size):
 
 
 @around(100)
-def test_reply_flags_an_omitted_topic(size, monkeypatch):
+def test_channel_list_is_marked_partial_if_a_topic_does_not_fit(size, monkeypatch):
     monkeypatch.setattr(reads, "LIST_BYTES_MAX", 100)
     school = School()
     school.join_new("geral")
@@ -243,7 +243,7 @@ def test_reply_flags_an_omitted_topic(size, monkeypatch):
 
 
 @around(AFFECTED_MAX)
-def test_mute_reply_counts_the_users_and_channels_it_omits(size):
+def test_mute_reply_reports_how_many_affected_users_and_channels_were_left_out(size):
     school = School()
     for user in (READER, *school.others[:size]):
         school.write(SourcedCommand, "login", user, machine="10.0.0.7")

@@ -96,7 +96,7 @@ def test_renamed_channel_is_listed_under_its_new_name(chat_server):
     assert counts(chat_server) == {"aula": (1, 0), "geral": (0, 0)}
 
 
-def test_conversation_is_returned_only_if_it_was_read_after_the_given_index(chat_server):
+def test_incremental_conversation_list_has_only_those_read_since_the_given_index(chat_server):
     chat_server.message("bia", "ana", "psst")
     before = chat_server.send("places", user="ana")["index"]
     late = publish_as(chat_server, "one")
@@ -111,7 +111,7 @@ def test_messages_from_ignored_users_are_not_counted(chat_server):
     assert counts(chat_server, ignored=["bia"]) == {"geral": (0, 0)}
 
 
-def test_ignored_users_flood_does_not_hide_unread_messages_within_the_scan_limit(chat_server, monkeypatch):
+def test_unread_count_stays_correct_after_a_flood_from_an_ignored_user(chat_server, monkeypatch):
     chat_server.send("login", user="caio")
     publish_as(chat_server, "ana?", user="caio")
     for number in range(UNREAD_MAX + 5):

@@ -84,7 +84,7 @@ def test_late_copy_of_a_refused_command_has_no_effect(log):
 
 
 @pytest.mark.parametrize("is_direct_first", [True, False])
-def test_request_refused_at_one_entrance_is_reevaluated_at_the_other(log, is_direct_first):
+def test_refused_request_is_reevaluated_when_retried_between_broker_and_direct_connections(log, is_direct_first):
     older, newer = log.open(), log.open()
     first, second = RequestKey(newer, 1, 1 + is_direct_first), RequestKey(older, 1, 2 - is_direct_first)
     assert outcome_summary(log.apply(Command("publish", first, "1", "ana", "redes", "oi")))[0] == "refused"

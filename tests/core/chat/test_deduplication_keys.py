@@ -69,18 +69,18 @@ def test_retry_of_a_dropped_command_is_executed_once(log):
     assert outcome_summary(log.publish("late", "some id", key=key(log, 11, first_unanswered=8))) == ("ok", "", False)
 
 
-def test_oldest_unanswered_command_is_still_executed(log):
+def test_command_exactly_at_the_deduplication_watermark_is_still_executed(log):
     log.publish("newer", key=key(log, 9, first_unanswered=8))
     assert outcome_summary(log.publish("late", key=key(log, 8))) == ("ok", "", True)
 
 
-def test_late_copy_does_not_lower_the_number_of_the_oldest_unanswered_command(log):
+def test_late_duplicate_does_not_lower_the_deduplication_watermark(log):
     log.publish("newer", key=key(log, 9, first_unanswered=8))
     log.publish("at the floor", key=key(log, 8, first_unanswered=1))
     assert log.publish("late", key=key(log, 5, first_unanswered=1)) == IGNORED
 
 
-def test_outcomes_of_commands_before_the_oldest_unanswered_one_are_removed(log):
+def test_stored_outcomes_below_the_deduplication_watermark_are_removed(log):
     log.publish("newer", key=key(log, 9, first_unanswered=2))
     assert list(log.rows("outcomes")) == [(log.session_id, 2), (log.session_id, 9)]
 
@@ -96,7 +96,7 @@ def test_same_command_number_from_another_session_is_a_separate_command(log):
     assert outcome_summary(log.publish("oi", key=RequestKey(other, 3, 1))) == ("ok", "", True)
 
 
-def test_request_key_is_checked_before_the_client_key(log):
+def test_deduplication_checks_the_broker_sequence_number_before_the_client_request_id(log):
     """Rule (2) before rule (3): the same n is the same request, whatever its id says."""
     first = log.publish("oi", "one", key=key(log, 3))
     assert log.publish("other", "two", key=key(log, 3)) == Applied(first.outcome, is_new=False)

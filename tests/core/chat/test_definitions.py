@@ -16,29 +16,29 @@ DEFINITIONS = WRITE_DEFINITIONS | READ_DEFINITIONS
 
 
 @pytest.mark.parametrize("service", DEFINITIONS)
-def test_definition_has_a_request_with_its_fields_and_a_reader(service):
+def test_every_chat_service_has_a_request_type_and_a_parser(service):
     assert service in REQUESTS, "add its struct to AnyRequest"
     assert service in READERS
     named = {value for key, value in msgspec.structs.asdict(DEFINITIONS[service]).items() if key.endswith("_field")}
     assert named - {""} <= set(REQUESTS[service].__struct_fields__)
 
 
-def test_every_read_has_a_handler():
+def test_every_read_service_has_a_handler():
     assert READ_HANDLERS.keys() == READ_DEFINITIONS.keys()
 
 
-def test_write_without_a_handler_is_an_error_at_the_start(monkeypatch):
+def test_write_service_without_a_handler_fails_at_startup(monkeypatch):
     monkeypatch.setattr("coreto.core.chat.chat.WRITES", WRITES | {"no_such_write"})
     with pytest.raises(AssertionError, match="no_such_write"):
         Log()
 
 
 @pytest.mark.parametrize("definition", [Write, Read])
-def test_definition_has_no_defaults(definition):
+def test_service_definition_fields_have_no_default_values(definition):
     assert all(field.required for field in msgspec.structs.fields(definition))
 
 
-def test_unknown_kind_is_not_applied_as_a_direct_message():
+def test_applying_an_unknown_command_type_raises_and_stores_no_message():
     log = Log()
     log.login("ana")
     with pytest.raises(KeyError, match="no_such_write"):
@@ -46,7 +46,7 @@ def test_unknown_kind_is_not_applied_as_a_direct_message():
     assert log.rows("messages") == {}
 
 
-def test_unknown_kind_is_not_decoded():
+def test_log_entry_with_an_unknown_command_type_fails_to_decode():
     encoded = msgspec.msgpack.encode(Entry(1, 1.0, Command("no_such_write", RequestKey(1, 1, 1))))
     with pytest.raises(msgspec.ValidationError, match="no_such_write"):
         msgspec.msgpack.decode(encoded, type=Entry)

@@ -35,7 +35,7 @@ def lamports(log, indexes):
 
 
 @pytest.mark.parametrize("indexes", [range(1, 311), range(310, 0, -3)])
-def test_uncached_entries_need_few_queries(connection, indexes):
+def test_reading_uncached_log_entries_takes_only_a_few_sql_queries(connection, indexes):
     log, queries = cold_log(connection), []
     connection.set_trace_callback(queries.append)
     assert lamports(log, indexes) == list(indexes)
@@ -49,7 +49,7 @@ def test_replaced_entry_that_is_still_on_disk_is_not_returned(connection):
     assert lamports(log, range(308, 311)) == [308, 309, 999]
 
 
-def test_damaged_entry_is_reported(connection):
+def test_reading_a_corrupt_log_entry_raises_an_error(connection):
     connection.execute("UPDATE log SET body = x'00' WHERE first = 5")
     with pytest.raises(DamageError):
         lamports(cold_log(connection), range(1, 9))

@@ -36,7 +36,7 @@ def session_id(n, session=SESSION):
         ("short:1", OldId("short:1", -1)),
     ],
 )
-def test_old_request_id_is_split_into_a_session_and_a_number_if_possible(text, key):
+def test_legacy_request_id_is_parsed_into_a_session_and_a_sequence_number(text, key):
     assert split_old_id(text) == key
 
 
@@ -54,7 +54,7 @@ def test_same_id_with_different_content_is_refused(log):
     assert outcome_summary(log.publish("other", session_id(0))) == ("refused", "id_reused", True)
 
 
-def test_request_number_above_zero_does_not_open_a_session(log):
+def test_unknown_session_with_a_nonzero_request_number_is_refused_as_expired(log):
     """It may be a late copy from a session that was evicted."""
     assert outcome_summary(log.publish("oi", session_id(1))) == EXPIRED
     assert log.rows("sessions") == {}
@@ -103,7 +103,7 @@ def test_expired_request_number_has_no_effect(log):
     assert log.rows("messages") == before
 
 
-def test_refused_request_also_opens_a_session(log):
+def test_session_is_opened_even_if_its_first_request_is_refused(log):
     assert outcome_summary(log.publish("oi", session_id(0), user="nobody")) == ("refused", "sender_unknown", True)
     assert outcome_summary(log.publish("oi", session_id(1))) == ("ok", "", True)
 

@@ -11,7 +11,7 @@ from tests.core.server.chat_server import ChatServer
 
 
 @pytest.mark.parametrize("bytes_max", [0, 20_000, message_cache.MESSAGE_BYTES_MAX])
-def test_random_pages_are_correct_in_any_cache_state(monkeypatch, bytes_max):
+def test_random_history_pages_are_correct_for_any_cache_size(monkeypatch, bytes_max):
     monkeypatch.setattr(message_cache, "MESSAGE_BYTES_MAX", bytes_max)
     chat_server, chance = ChatServer(), random.Random(bytes_max)
     for last in range(1, 201):
@@ -25,7 +25,7 @@ def test_random_pages_are_correct_in_any_cache_state(monkeypatch, bytes_max):
         assert page["more"] == (len(in_range) > limit)
 
 
-def test_repeated_reads_skip_the_log_and_still_respect_hiding(monkeypatch):
+def test_repeated_reads_use_the_message_cache_and_still_exclude_hidden_messages(monkeypatch):
     chat_server = ChatServer()
     chat_server.send("place", user="bia", place="geral", joined=True)
     for _ in range(20):
@@ -44,7 +44,7 @@ def test_repeated_reads_skip_the_log_and_still_respect_hiding(monkeypatch):
 
 
 @pytest.mark.parametrize("text", ["oi", "😀" + "a" * 2000])
-def test_real_memory_stays_near_the_limit(monkeypatch, text):
+def test_message_cache_memory_usage_stays_near_its_configured_limit(monkeypatch, text):
     monkeypatch.setattr(message_cache, "MESSAGE_BYTES_MAX", 60_000)
     chat_server = ChatServer()
     for _ in range(300):

@@ -58,7 +58,7 @@ def test_retry_of_a_stored_message_succeeds_despite_later_moderation(classroom, 
     ("service", "data", "rule"),
     [("publish", {"user": "ana", **GREETING}, "class_closed"), ("moderate", {"action": "open"}, "teacher_only")],
 )
-def test_forbidden_write_with_the_id_of_an_uncommitted_login_is_refused(classroom, service, data, rule):
+def test_reusing_a_pending_logins_request_id_does_not_bypass_moderation(classroom, service, data, rule):
     classroom.decide("close")
     classroom.slow_disk = True
     assert not classroom.ask(request("login", user="ana", id="same"), source=ANAS_MACHINE), (
@@ -95,13 +95,13 @@ def test_machine_mute_still_applies_after_a_coordinator_change(classroom):
     assert again.ask(request("publish", user="bia", **GREETING), source=ANAS_MACHINE)["rule"] == "muted"
 
 
-def test_login_records_the_machine_only_if_the_user_has_none(classroom):
+def test_users_ip_address_is_recorded_only_at_the_first_login(classroom):
     for machine in (ANAS_MACHINE, BIAS_MACHINE):
         classroom.ask(request("login", user="caio"), source=machine)
     assert classroom.decide("mute", user="caio")["machine"] == ANAS_MACHINE
 
 
-def test_hiding_a_user_hides_their_topics_and_mentions_and_lists_their_channels(classroom):
+def test_hiding_a_user_also_hides_their_channel_topics_and_mentions(classroom):
     classroom.send("channel", channel="hers", user="bia")
     classroom.send("place", user="ana", place="geral", joined=True)
     classroom.write("bia", message="@ana rude")
@@ -156,7 +156,7 @@ def test_request_without_a_user_name_does_not_delay_others_in_slow_mode(classroo
         assert classroom.ask(request("channel", channel=name), source=machine)["status"] == "sucesso"
 
 
-def test_copy_of_a_request_without_an_id_does_not_count_as_a_second_message_in_slow_mode(classroom):
+def test_slow_mode_does_not_count_a_broker_retry_as_a_second_message(classroom):
     classroom.decide("slow", number=10)
     (start,) = classroom.node.chat.tables.resident("starts")
     for _copy in range(2):
@@ -174,7 +174,7 @@ def test_repeated_request_does_not_count_as_a_second_message_in_slow_mode(classr
     assert classroom.texts() == ["oi"]
 
 
-def test_another_text_with_the_same_id_counts_as_a_second_message_in_slow_mode(classroom):
+def test_slow_mode_cannot_be_bypassed_by_reusing_a_request_id(classroom):
     classroom.decide("slow", number=10)
     assert classroom.write("ana", ANAS_MACHINE, id="a1") == ACCEPTED
     assert classroom.write("ana", ANAS_MACHINE, id="a1", message="more") == "slow_mode"
@@ -213,7 +213,7 @@ def test_only_the_teacher_sees_a_muted_users_machine(classroom, source):
     assert ANAS_MACHINE not in str(classroom.node.status(classroom.time.now))
 
 
-def test_number_of_remembered_writers_is_limited(classroom, monkeypatch):
+def test_slow_mode_tracks_a_bounded_number_of_users(classroom, monkeypatch):
     monkeypatch.setattr(moderation, "WRITERS_MAX", 1)
     classroom.decide("slow", number=10)
     assert classroom.write("ana") == ACCEPTED

@@ -39,7 +39,7 @@ def classroom():
     return made
 
 
-def test_name_request_does_not_affect_the_owner_and_only_the_teacher_sees_its_digits(classroom):
+def test_pending_claim_on_a_user_name_does_not_affect_its_current_owner(classroom):
     digits = classroom.claim("ana", OTHER_CODE)["digits"]
     assert classroom.claim("ana", OTHER_CODE)["digits"] == digits
     assert classroom.send("status")["requests"] == [
@@ -52,7 +52,7 @@ def test_name_request_does_not_affect_the_owner_and_only_the_teacher_sees_its_di
     assert classroom.decide("mute", user="ana")["machine"] == ANAS_MACHINE
 
 
-def test_confirmed_device_gets_all_messages_and_the_only_code(classroom):
+def test_claim_confirmed_by_the_teacher_transfers_the_name_and_its_private_messages(classroom):
     digits, rivals = (classroom.claim("ana", code)["digits"] for code in (OTHER_CODE, THIRD_CODE))
     assert classroom.decide("confirm", BIAS_MACHINE, user="ana", number=digits)["rule"] == "teacher_only"
     assert classroom.decide("confirm", user="bia", number=digits)["rule"] == "request_unknown"
@@ -64,7 +64,7 @@ def test_confirmed_device_gets_all_messages_and_the_only_code(classroom):
     assert classroom.warning() is None
 
 
-def test_admitted_device_cannot_read_old_messages_and_yields_to_an_earlier_code(classroom):
+def test_provisional_name_owner_cannot_read_old_messages_and_can_be_ousted_by_the_original(classroom):
     assert classroom.admit(OTHER_CODE) == classroom.send("users")["admitted"] == ["ana"]
     assert classroom.admit(THIRD_CODE) == ["ana"]
     classroom.send_anyway()
@@ -78,7 +78,7 @@ def test_admitted_device_cannot_read_old_messages_and_yields_to_an_earlier_code(
     assert "admitted" not in classroom.send("users")
 
 
-def test_admitted_device_gets_the_earlier_messages_once_it_is_confirmed(classroom):
+def test_provisional_name_owner_can_read_old_messages_once_the_teacher_confirms(classroom):
     classroom.admit(OTHER_CODE)
     digits = classroom.claim("ana", OTHER_CODE)["digits"]
     assert classroom.decide("admit")["admitted"] == []
@@ -87,7 +87,7 @@ def test_admitted_device_gets_the_earlier_messages_once_it_is_confirmed(classroo
     assert classroom.protect("ana", OWN_CODE) == "name_protected"
 
 
-def test_first_code_stays_valid_after_any_number_of_admissions(classroom, monkeypatch):
+def test_original_name_code_still_works_after_a_name_changes_hands_many_times(classroom, monkeypatch):
     monkeypatch.setattr(protected_names, "DISPLACED_OWNERS_MAX", 2)
     for code in (OTHER_CODE, THIRD_CODE, new_code()):
         classroom.admit(code)
@@ -95,7 +95,7 @@ def test_first_code_stays_valid_after_any_number_of_admissions(classroom, monkey
     assert classroom.protect("ana", THIRD_CODE) == classroom.protect("ana", OWN_CODE) == ACCEPTED
 
 
-def test_admitted_device_cannot_delete_the_users_channels(classroom):
+def test_provisional_name_owner_cannot_delete_the_original_owners_channels(classroom):
     classroom.send("channel", channel="grupo", user="ana", name_code=OWN_CODE)
     classroom.admit(OTHER_CODE)
     removal = request("change_channel", user="ana", channel="grupo", remove=True, name_code=OTHER_CODE)
@@ -103,7 +103,7 @@ def test_admitted_device_cannot_delete_the_users_channels(classroom):
 
 
 @pytest.mark.parametrize("by_owner", [True, False], ids=["the owner writes", "another device asks"])
-def test_contested_request_is_not_admitted(classroom, by_owner):
+def test_contested_claim_on_a_user_name_is_not_granted(classroom, by_owner):
     classroom.claim("ana", OTHER_CODE)
     if by_owner:
         classroom.write("ana", ANAS_MACHINE, name_code=OWN_CODE)
@@ -113,7 +113,7 @@ def test_contested_request_is_not_admitted(classroom, by_owner):
     assert set(classroom.requests()) == {("ana", True)}
 
 
-def test_request_expires(classroom, monkeypatch):
+def test_pending_claim_on_a_user_name_expires(classroom, monkeypatch):
     monkeypatch.setattr(name_requests, "REQUEST_SECONDS", 2)
     digits = classroom.claim("ana", OTHER_CODE)["digits"]
     classroom.wait(3)
@@ -122,7 +122,7 @@ def test_request_expires(classroom, monkeypatch):
     assert classroom.admit(THIRD_CODE) == ["ana"]
 
 
-def test_name_requests_are_limited_per_machine_and_in_total(classroom, monkeypatch):
+def test_claims_on_user_names_are_limited_per_machine_and_in_total(classroom, monkeypatch):
     monkeypatch.setattr(name_requests, "REQUESTS_PER_MACHINE", 2)
     monkeypatch.setattr(name_requests, "REQUESTS_MAX", 3)
     rules = [
@@ -132,7 +132,7 @@ def test_name_requests_are_limited_per_machine_and_in_total(classroom, monkeypat
     assert rules == [None, None, "requests_many", None, "requests_many"]
 
 
-def test_unprotected_name_and_teachers_name_cannot_be_requested(classroom):
+def test_claim_on_an_unprotected_name_or_the_teachers_name_is_refused(classroom):
     classroom.protect("prof", THIRD_CODE, TEACHER)
     assert [classroom.claim(name, OTHER_CODE)["rule"] for name in ("bia", "prof")] == [
         "request_needless",
@@ -140,7 +140,7 @@ def test_unprotected_name_and_teachers_name_cannot_be_requested(classroom):
     ]
 
 
-def test_sender_is_warned_once_for_each_admitted_device_and_nothing_is_stored(classroom):
+def test_sender_is_warned_each_time_the_recipients_name_moves_to_a_new_device(classroom):
     for code in (OTHER_CODE, THIRD_CODE):
         classroom.admit(code)
         before = classroom.node.log.last.index
@@ -156,7 +156,7 @@ def test_sender_is_warned_once_for_each_admitted_device_and_nothing_is_stored(cl
 @pytest.mark.parametrize(
     ("code", "rule"), [(None, "receiver_changed"), (OTHER_CODE, "receiver_changed"), (OWN_CODE, None)]
 )
-def test_sender_is_warned_after_a_name_was_freed_unless_its_owner_is_back(classroom, code, rule):
+def test_sender_is_warned_if_the_recipients_name_was_released_and_not_reclaimed_by_its_owner(classroom, code, rule):
     classroom.decide("free_all")
     if code:
         classroom.protect("ana", code)
@@ -165,7 +165,7 @@ def test_sender_is_warned_after_a_name_was_freed_unless_its_owner_is_back(classr
     assert classroom.warning() is None
 
 
-def test_teachers_topic_is_pinned_and_every_topic_has_an_author(classroom):
+def test_channel_topic_set_by_the_teacher_cannot_be_changed_by_students(classroom):
     def set_topic(user, text, source):
         return classroom.ask(request("change_channel", user=user, channel="geral", topic=text), source=source).get(
             "rule"
@@ -190,19 +190,19 @@ def test_members_learn_who_renamed_or_removed_their_channel(classroom, change):
     assert classroom.send("history", channel="grupo", created=created)["author"] == "ana"
 
 
-def test_two_requests_for_a_name_get_different_digits_also_from_the_same_seed(classroom, monkeypatch):
+def test_two_claims_on_a_name_get_different_confirmation_codes_despite_a_hash_collision(classroom, monkeypatch):
     monkeypatch.setattr(name_requests, "crc32", lambda _bytes: 7)
     assert classroom.claim("ana", OTHER_CODE)["digits"] != classroom.claim("ana", THIRD_CODE)["digits"]
 
 
-def test_sender_who_never_wrote_to_a_freed_name_is_not_warned(classroom):
+def test_first_time_sender_is_not_warned_that_the_recipients_name_was_released(classroom):
     classroom.send("login", user="caio")
     classroom.decide("free", user="ana")
     answer = classroom.ask(request("message", src="caio", dst="ana", message="oi", warn=True), source=BIAS_MACHINE)
     assert (answer.get("rule"), classroom.warning()) == (None, "receiver_changed")
 
 
-def test_each_owner_keeps_the_machine_that_claimed_the_name(classroom):
+def test_reclaiming_a_name_restores_the_original_owners_ip_address(classroom):
     classroom.admit(OTHER_CODE)
     assert classroom.node.chat.tables.get("owners", ("ana",))[2] == BIAS_MACHINE
     classroom.restart()
@@ -210,12 +210,12 @@ def test_each_owner_keeps_the_machine_that_claimed_the_name(classroom):
     assert classroom.node.chat.tables.get("owners", ("ana",))[2] == ANAS_MACHINE
 
 
-def test_displaced_owner_is_not_admitted_as_a_new_one(classroom):
+def test_displaced_name_owner_is_not_treated_as_a_new_claimant(classroom):
     classroom.admit(OTHER_CODE)
     assert classroom.admit(OWN_CODE) == []
 
 
-def test_revoked_code_stays_revoked_after_a_restart(classroom):
+def test_revoked_name_code_stays_revoked_after_a_restart(classroom):
     classroom.admit(OTHER_CODE)
     classroom.admit(THIRD_CODE)
     classroom.protect("ana", OWN_CODE)
@@ -223,7 +223,7 @@ def test_revoked_code_stays_revoked_after_a_restart(classroom):
     assert classroom.protect("ana", OTHER_CODE) == "name_protected"
 
 
-def test_evicted_displaced_owner_stays_evicted_after_a_restart(classroom, monkeypatch):
+def test_name_code_dropped_from_a_names_owner_history_stays_invalid_after_a_restart(classroom, monkeypatch):
     monkeypatch.setattr(protected_names, "DISPLACED_OWNERS_MAX", 2)
     for code in (OTHER_CODE, THIRD_CODE, new_code()):
         classroom.admit(code)
@@ -231,7 +231,7 @@ def test_evicted_displaced_owner_stays_evicted_after_a_restart(classroom, monkey
     assert classroom.protect("ana", OTHER_CODE) == "name_protected"
 
 
-def test_name_is_not_freed_once_its_owner_has_it_again(classroom):
+def test_released_name_is_no_longer_marked_as_released_once_its_owner_reclaims_it(classroom):
     owners = classroom.node.chat.owners
     classroom.decide("free", user="ana")
     assert (owners.was_freed("ana"), owners.since("ana")) == (True, 0)

@@ -18,7 +18,7 @@ def classroom():
     return made
 
 
-def test_new_codes_differ_and_are_recognised():
+def test_generated_name_codes_are_unique_and_can_be_detected_in_text():
     codes = {new_code() for _number in range(100)}
     assert len(codes) == 100
     assert all(code_in(f"é {code}!") == code for code in codes)
@@ -28,11 +28,11 @@ def test_new_codes_differ_and_are_recognised():
 @pytest.mark.parametrize(
     "text", ["msg1 msg2 msg3 msg4 msg5", "msg2-msg3-msg4-msg5", "cap2-sec3-tab4-pag5", "srv2, srv3, tcp4, udp6"]
 )
-def test_numbered_list_is_not_mistaken_for_a_code(text):
+def test_numbered_list_is_not_mistaken_for_a_name_code(text):
     assert not has_stray_code(text)
 
 
-def test_new_or_known_code_is_found_in_a_text():
+def test_name_code_pasted_into_a_message_is_detected():
     assert all(has_stray_code(f"é {new_code()}!") for _number in range(100))
     assert has_stray_code(OWN_CODE.replace("-", " ").upper(), {OWN_CODE})
 
@@ -40,13 +40,13 @@ def test_new_or_known_code_is_found_in_a_text():
 @pytest.mark.parametrize(
     "typed", [OWN_CODE, OWN_CODE.upper(), f" {OWN_CODE}\n", *(OWN_CODE.replace("-", by) for by in ("", " ", "\u2013"))]
 )
-def test_code_is_accepted_as_people_type_it(classroom, typed):
+def test_name_code_is_accepted_despite_formatting_differences(classroom, typed):
     assert classroom.write("ana", BIAS_MACHINE, name_code=typed) == ACCEPTED
 
 
 @pytest.mark.parametrize("code", [None, "", OTHER_CODE, OWN_CODE[:-1], 7, hash_of(OWN_CODE)])
 @pytest.mark.parametrize("source", [ANAS_MACHINE, "", TEACHER])
-def test_wrong_code_is_refused_without_an_entry_and_the_owner_goes_on(classroom, code, source):
+def test_wrong_name_code_is_refused_without_a_log_entry_or_locking_out_the_owner(classroom, code, source):
     before = classroom.node.log.last.index
     refusal = classroom.ask(
         request("publish", user="ana", channel="geral", message="oi", name_code=code), source=source
@@ -56,7 +56,7 @@ def test_wrong_code_is_refused_without_an_entry_and_the_owner_goes_on(classroom,
     assert classroom.write("ana", source, name_code=OWN_CODE) == ACCEPTED
 
 
-def test_user_chosen_password_is_not_accepted_as_a_code(classroom):
+def test_user_chosen_password_is_refused_in_place_of_a_generated_one(classroom):
     assert classroom.protect("bia", "senha123") == classroom.decide("code", user="ana")["rule"] == "name_code_form"
 
 
@@ -65,11 +65,11 @@ def test_name_of_a_channel_cannot_be_protected(classroom):
     assert classroom.send("users")["protected"] == ["ana"]
 
 
-def test_code_does_not_affect_requests_without_a_user(classroom):
+def test_name_code_is_ignored_in_requests_without_a_user(classroom):
     assert classroom.send("history", channel="geral", name_code=OWN_CODE)["status"] == "OK"
 
 
-def test_first_of_two_concurrent_protection_requests_wins(classroom):
+def test_first_of_two_concurrent_requests_to_protect_a_name_wins(classroom):
     classroom.slow_disk = True
     classroom.protect("bia", OWN_CODE)
     classroom.protect("bia", OTHER_CODE)
@@ -77,7 +77,7 @@ def test_first_of_two_concurrent_protection_requests_wins(classroom):
     assert [answer.get("rule") for answer in classroom.late_answers()] == [None, "name_protected", "name_protected"]
 
 
-def test_private_message_is_read_only_with_the_code(classroom):
+def test_private_message_can_be_read_only_with_the_recipients_name_code(classroom):
     assert classroom.send("message", src="bia", dst="ana", message="nota 7", id="secret-id")["private"]
     hint = classroom.published[-1]
     assert read_publication(hint.topic, hint.body).seq == 1
@@ -88,14 +88,14 @@ def test_private_message_is_read_only_with_the_code(classroom):
     assert "secret-id" not in str(classroom.send("history", user="bia", peer="ana"))
 
 
-def test_protected_sender_can_read_messages_sent_since_protection(classroom):
+def test_sender_can_read_only_private_messages_sent_after_setting_a_name_code(classroom):
     classroom.message("bia", "ana", "antes")
     classroom.protect("bia", OTHER_CODE)
     classroom.send("message", src="bia", dst="ana", message="depois", name_code=OTHER_CODE)
     assert classroom.mail("bia", peer="ana", name_code=OTHER_CODE) == [PRIVATE, "depois"]
 
 
-def test_message_to_an_unprotected_name_is_open_even_if_it_is_retried_later(classroom):
+def test_message_to_an_unprotected_name_stays_public_when_retried_after_protection(classroom):
     message = {"src": "ana", "dst": "bia", "message": "aberta", "name_code": OWN_CODE, "id": "one"}
     assert "private" not in classroom.send("message", **message)
     assert b"aberta" in classroom.published[-1].body
@@ -104,7 +104,7 @@ def test_message_to_an_unprotected_name_is_open_even_if_it_is_retried_later(clas
 
 
 @pytest.mark.parametrize(("code", "text", "unread"), [(OWN_CODE, "nota 7", 1), (OTHER_CODE, PRIVATE, 0)])
-def test_freed_name_gives_its_private_messages_only_to_the_former_code(classroom, code, text, unread):
+def test_private_messages_of_a_released_name_are_readable_only_with_the_old_name_code(classroom, code, text, unread):
     classroom.message("bia", "ana", "nota 7")
     classroom.decide("free", user="ana")
     classroom.restart()
@@ -116,7 +116,7 @@ def test_freed_name_gives_its_private_messages_only_to_the_former_code(classroom
     assert len(classroom.send("places", user="ana", name_code=code)["places"]) == unread
 
 
-def test_new_code_replaces_the_old_one_and_keeps_the_messages(classroom):
+def test_name_code_reset_invalidates_the_old_name_code_and_keeps_private_messages(classroom):
     classroom.message("bia", "ana", "nota 7")
     assert classroom.decide("code", BIAS_MACHINE, user="ana", name_code=OTHER_CODE)["rule"] == "teacher_only"
     classroom.decide("code", user="ana", name_code=OTHER_CODE)
@@ -139,7 +139,7 @@ def test_teacher_protects_a_name_for_a_student(classroom):
     assert classroom.mail("bia", name_code=OTHER_CODE) == ["oi"]
 
 
-def test_teachers_name_is_marked_needs_no_code_and_is_not_freed_in_bulk(classroom):
+def test_teachers_name_stays_protected_when_all_names_are_released(classroom):
     classroom.protect("prof", OTHER_CODE, TEACHER)
     classroom.write("ana", TEACHER, name_code=OWN_CODE, by_teacher=True)
     classroom.decide("free_all")
@@ -163,7 +163,7 @@ def test_teachers_name_is_marked_needs_no_code_and_is_not_freed_in_bulk(classroo
         ("dog", "d\u25cbg"),
     ],
 )
-def test_new_lookalike_is_refused_while_the_name_is_protected(classroom, name, similar):
+def test_name_that_resembles_a_protected_name_is_refused(classroom, name, similar):
     classroom.protect(name, OTHER_CODE)
     assert classroom.write(similar, BIAS_MACHINE) == classroom.protect(similar) == "name_similar"
     assert classroom.send("login", user=similar)["fields"] == {"user": similar, "other": name}
@@ -171,7 +171,7 @@ def test_new_lookalike_is_refused_while_the_name_is_protected(classroom, name, s
     assert "rule" not in classroom.send("login", user=similar)
 
 
-def test_name_in_use_is_not_locked_out_by_a_protection(classroom):
+def test_protecting_a_lookalike_name_does_not_lock_out_an_existing_user(classroom):
     classroom.protect("Bia", OTHER_CODE)
     assert classroom.write("bia", BIAS_MACHINE) == ACCEPTED
     assert classroom.protect("bia", source=BIAS_MACHINE) == ACCEPTED
@@ -190,7 +190,7 @@ def test_distinct_names_are_not_treated_as_lookalikes(classroom):
         *(("विमल", "विमला"), ("कमल", "कोमल"), ("สมชาย", "สมชัย"), ("Hùng", "Hưng"), ("かな", "がな"), ("Юля", "Юлия")),
     ],
 )
-def test_two_real_names_can_both_be_protected(names):
+def test_similar_but_distinct_personal_names_can_both_be_protected(names):
     for order in (names, names[::-1]):
         assert set(map(ProtectedChat().protect, order)) == {ACCEPTED}
 
@@ -206,7 +206,7 @@ def test_user_can_take_the_name_of_a_deleted_channel_without_its_messages(classr
     assert classroom.mail("joao") == classroom.mail("joao", peer="bia") == ["bem-vindo"]
 
 
-def test_user_with_the_former_name_of_a_channel_leaves_its_messages_alone(classroom):
+def test_registering_a_channels_former_name_as_a_user_does_not_affect_its_messages(classroom):
     classroom.send("channel", channel="joao", user="bia")
     classroom.write("bia", channel="joao", message="nota do canal")
     classroom.send("change_channel", user="bia", channel="joao", rename="redes")
@@ -218,7 +218,7 @@ def test_user_with_the_former_name_of_a_channel_leaves_its_messages_alone(classr
     assert classroom.found("ana", name_code=OWN_CODE) == ["nota do canal"]
 
 
-def test_name_hoarding_limit_exempts_owners_and_the_teacher(classroom, monkeypatch):
+def test_limit_on_protected_names_does_not_apply_to_existing_owners_or_the_teacher(classroom, monkeypatch):
     monkeypatch.setattr(protected_names, "NAMES_PER_MACHINE", 2)
     monkeypatch.setattr(protected_names, "NAMES_MAX", 6)
     assert classroom.protect("caio") == ACCEPTED
@@ -254,7 +254,7 @@ def test_muting_an_author_with_a_protected_name_holds_on_every_machine(classroom
     assert classroom.write("ana", BIAS_MACHINE, name_code=OWN_CODE) == classroom.write("bia", ANAS_MACHINE) == "muted"
 
 
-def test_muting_an_author_without_a_machine_mutes_the_name(classroom):
+def test_author_of_a_message_with_no_known_ip_address_is_muted_by_name(classroom):
     classroom.write("bia")
     classroom.decide("mute_author", number=classroom.node.log.last.index)
     assert classroom.write("bia", BIAS_MACHINE) == classroom.protect("bia", source=BIAS_MACHINE) == "muted"
@@ -262,5 +262,5 @@ def test_muting_an_author_without_a_machine_mutes_the_name(classroom):
 
 
 @pytest.mark.parametrize("index", [1, 3, 10**9])
-def test_only_a_message_has_an_author(classroom, index):
+def test_muting_the_author_of_a_log_entry_that_is_not_a_message_is_refused(classroom, index):
     assert classroom.decide("mute_author", number=index)["rule"] == "message_unknown"

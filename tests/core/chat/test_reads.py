@@ -129,7 +129,7 @@ def positions(chat_server, *channels):
     ]
 
 
-def test_history_includes_other_channels_only_if_they_have_new_messages(chat_server):
+def test_multi_channel_history_returns_only_channels_that_changed(chat_server):
     others = positions(chat_server, "quiet", "busy", "moved", "gone")
     chat_server.publish("oi", "busy")
     chat_server.send("change_channel", user="ana", channel="moved", rename="new")
@@ -143,7 +143,7 @@ def test_history_includes_other_channels_only_if_they_have_new_messages(chat_ser
 
 
 @pytest.mark.parametrize(("text", "count"), [("é" * 2048, 5), ("", 200)])
-def test_pages_of_other_channels_share_the_limits_of_one_reply(chat_server, text, count):
+def test_multi_channel_history_shares_one_size_limit_across_all_channels(chat_server, text, count):
     others = positions(chat_server, *"abcd")
     for channel in "abcd" * count:
         chat_server.publish(text or "x", channel)
@@ -155,7 +155,7 @@ def test_pages_of_other_channels_share_the_limits_of_one_reply(chat_server, text
     assert pages[-1]["messages"] == []
 
 
-def test_removed_channel_reports_no_more_messages_even_in_a_full_reply(chat_server):
+def test_multi_channel_history_reports_no_more_messages_for_a_removed_channel(chat_server):
     others = positions(chat_server, *"abcd", "gone")
     for channel in "abcd" * 5:
         chat_server.publish("é" * 2048, channel)
@@ -165,7 +165,7 @@ def test_removed_channel_reports_no_more_messages_even_in_a_full_reply(chat_serv
 
 
 @pytest.mark.parametrize("others", ["geral", ["geral"], [{"channel": "geral"}] * 101])
-def test_malformed_list_of_other_channels_is_refused(chat_server, others):
+def test_multi_channel_history_refuses_a_malformed_channel_list(chat_server, others):
     assert chat_server.send("history", channel="geral", others=others)["rule"] == "history_others"
 
 

@@ -62,7 +62,7 @@ def test_every_failure_is_explained_in_every_language(code):
         assert data["description"] == data["message"] != code
 
 
-def test_statuses_do_not_change_with_the_language():
+def test_reply_status_field_is_not_translated():
     refusal = Refused("name_long", {"limit": 32})
     english, portuguese = (refusal_data(refusal, Catalogue(language)) for language in ("en", "pt"))
     assert english["status"] == portuguese["status"] == "erro"

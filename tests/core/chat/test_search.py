@@ -39,7 +39,7 @@ def found(chat_server, text, user="ana", **query):
         before = answer["before"]
 
 
-def test_all_words_are_found_as_parts_of_words_or_of_the_author_without_case_and_accents(chat_server):
+def test_search_matches_substrings_of_text_or_author_ignoring_case_and_accents(chat_server):
     for text in ("Reunião\nàs 10", "reunião amanhã", "nada", "100% _certo_"):
         chat_server.publish(text)
     assert found(chat_server, "UNIAO as") == [("geral", "Reunião\nàs 10")]
@@ -56,7 +56,7 @@ def test_search_that_hits_its_work_limit_returns_a_cursor(chat_server, monkeypat
     assert found(chat_server, "text") == [("geral", text) for text in texts]
 
 
-def test_limit_gives_the_newest_matches_with_their_numbers(chat_server):
+def test_search_with_a_limit_returns_the_newest_matches(chat_server):
     for number in range(10):
         chat_server.publish(f"text {number}")
     assert [row["seq"] for row in chat_server.send("search", text="text", limit=3)["messages"]] == [8, 9, 10]
@@ -181,7 +181,7 @@ def test_search_reads_only_matching_entries(text, query, expected, monkeypatch):
 
 
 @pytest.mark.parametrize("damage", [None, (b"\x91", 0), (b"\x90", 0), (7, 0)])
-def test_damaged_page_of_the_index_changes_no_result(damage):
+def test_corrupt_search_index_page_does_not_change_search_results(damage):
     chat_server = indexing(SEGMENT, SEGMENT)
     for number in range(3 * SEGMENT):
         chat_server.publish(f"text {number}x")
@@ -216,7 +216,7 @@ def test_index_bit_flips_do_not_change_results(table):
     assert tried > 50
 
 
-def test_hidden_users_later_messages_in_the_same_segment_are_still_found(chat_server):
+def test_search_finds_messages_that_a_hidden_user_sent_after_being_unmuted(chat_server):
     chat_server.send("publish", user="bia", channel="geral", message="word before")
     chat_server.send("moderate", action="hide", user="bia")
     chat_server.send("moderate", action="unmute", user="bia")
@@ -227,7 +227,7 @@ def test_hidden_users_later_messages_in_the_same_segment_are_still_found(chat_se
 
 
 @pytest.mark.parametrize("common_from", [2, 512], ids=["bits", "lists"])
-def test_restart_continues_the_partial_segment(monkeypatch, common_from):
+def test_search_indexing_resumes_a_partial_segment_after_a_restart(monkeypatch, common_from):
     monkeypatch.setattr(word_index, "COMMON_FROM", common_from)
     monkeypatch.setattr(search, "FEW_MATCHES", 1)
     chat_server = indexing(1000, 1)
@@ -250,7 +250,7 @@ def test_restart_continues_the_partial_segment(monkeypatch, common_from):
     assert len(found(chat_server, "before")) == 6
 
 
-def test_segment_with_a_damaged_page_is_not_continued_after_a_restart():
+def test_search_finds_all_messages_after_a_restart_with_a_corrupt_index_segment():
     chat_server = indexing(1000, 1)
     chat_server.publish("text before")
     chat_server.wait(word_index.SAVE_SECONDS + 2.0, step=0.5)
@@ -265,7 +265,7 @@ def test_segment_with_a_damaged_page_is_not_continued_after_a_restart():
     assert found(chat_server, "text") == [("geral", "text before"), ("geral", "text after")]
 
 
-def test_long_messages_are_indexed_over_several_turns(monkeypatch):
+def test_search_indexing_of_long_messages_is_spread_over_several_loop_iterations(monkeypatch):
     monkeypatch.setattr(word_index, "BYTES_AT_ONCE", 1)
     chat_server = indexing(1000, 8)
     for number in range(8):

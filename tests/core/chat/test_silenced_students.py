@@ -93,12 +93,12 @@ class Classroom(ProtectedChat):
         return [key for key, value in self.seen().items() if value != before[key]]
 
 
-def test_every_service_has_a_test_case():
+def test_every_service_is_classified_as_visible_or_invisible_to_other_students():
     assert READERS.keys() == {*VISIBLE, *INVISIBLE}, "say whether the class sees what the new service does"
 
 
 @pytest.mark.parametrize(("service", "data"), attempts(VISIBLE))
-def test_request_is_visible_in_an_open_class(service, data):
+def test_students_request_has_a_visible_effect_while_the_class_is_open(service, data):
     assert Classroom().changes(service, data)
 
 
@@ -110,7 +110,7 @@ def test_silenced_student_cannot_make_visible_changes(decision, service, data):
     assert classroom.changes(service, data) == []
 
 
-def test_student_who_came_to_a_closed_class_is_listed_once_it_is_open():
+def test_student_who_logged_in_while_the_class_was_closed_is_listed_after_it_opens():
     classroom = Classroom()
     classroom.decide("close")
     classroom.attempt("login", {"user": "duda"})
@@ -120,7 +120,7 @@ def test_student_who_came_to_a_closed_class_is_listed_once_it_is_open():
     assert classroom.seen()["users"] == ["ana", "bia", "caio", "duda"]
 
 
-def test_listed_server_of_a_student_stays_listed_in_a_closed_class():
+def test_students_server_stays_listed_after_the_class_is_closed():
     classroom, heartbeat = Classroom(), {"user": "grupo-3", "address": "tcp://*:1"}
     classroom.attempt("heartbeat", heartbeat)
     classroom.decide("close")
@@ -130,7 +130,7 @@ def test_listed_server_of_a_student_stays_listed_in_a_closed_class():
     assert "grupo-3" in classroom.seen()["servers"]
 
 
-def test_changed_clock_is_reported_with_the_address_of_its_author():
+def test_clock_change_event_records_the_requesters_ip_address():
     classroom = Classroom()
     classroom.attempt("clock", {"adjust": 34})
     assert [event.by for event in classroom.seen()["clocks"]] == [BIAS_MACHINE]

@@ -64,7 +64,7 @@ def around():
     return choice
 
 
-def test_client_stays_at_a_broker_that_works():
+def test_client_does_not_fail_over_while_the_broker_works():
     choice = informed(reference=REFERENCE)
     assert probed_address(choice, NOW + 3600) is None
     assert (choice.current, choice.server, choice.deadline()) == ("broker", "", float("inf"))
@@ -97,7 +97,7 @@ def test_broker_only_client_contacts_no_other_endpoint():
         reply_with_list(servers={"s1": 7})["entrances"],
     ],
 )
-def test_malformed_list_is_ignored(value):
+def test_client_ignores_a_malformed_server_list(value):
     choice = connected()
     choice.on_reply("broker", {"server": "s1", "entrances": value}, NOW)
     choice.on_lost("broker", NOW)
@@ -111,7 +111,7 @@ def test_client_does_not_query_another_systems_reference():
     assert probed_address(choice, NOW + 60) is None
 
 
-def test_reference_of_another_system_is_asked_once():
+def test_client_queries_a_third_party_reference_service_only_once():
     choice = EndpointChoice(DEFAULTS, reference=REFERENCE)
     choice.on_opening(NOW)
     assert probed_address(choice, NOW + CONNECT_GRACE) == REFERENCE
@@ -161,7 +161,7 @@ def test_client_never_connects_to_another_clusters_server():
         now = choice.deadline()
 
 
-def test_cut_off_server_is_skipped():
+def test_client_failover_skips_a_server_without_a_quorum():
     choice = informed()
     choice.on_lost("broker", NOW)
     probed_address(choice)
@@ -181,7 +181,7 @@ def test_client_uses_any_responsive_server_if_there_is_no_coordinator():
     assert choice.server == "s1"
 
 
-def test_preferred_server_comes_before_the_coordinator():
+def test_client_failover_tries_a_preferred_server_before_the_coordinator():
     choice = informed(is_preferred=lambda address: address == SERVERS["s2"])
     choice.on_lost("broker", NOW)
     assert probed_address(choice) == SERVERS["s2"]
@@ -233,7 +233,7 @@ def test_client_leaves_a_silent_broker_and_probes_it_until_it_answers():
         ({"code": "no_coordinator", "server": "s1"}, False),
     ],
 )
-def test_client_leaves_the_broker_only_for_broker_failures(reply, leaves):
+def test_client_bypasses_the_broker_only_if_the_broker_itself_fails(reply, leaves):
     """A partition in a lesson must not be got round, nor a limit on the rate."""
     choice = informed()
     choice.on_request(NOW)
@@ -266,7 +266,7 @@ def test_client_follows_the_coordinator(around):
     assert probed_address(around) == SERVERS["s2"]
 
 
-def test_direct_client_leaves_a_working_broker_between_two_requests():
+def test_client_in_direct_mode_switches_from_the_broker_to_a_server_only_when_idle():
     choice = informed("server")
     assert probed_address(choice) == SERVERS["s3"]
     answer_probe(choice, is_idle=False)
@@ -276,14 +276,14 @@ def test_direct_client_leaves_a_working_broker_between_two_requests():
     assert choice.current == "broker"
 
 
-def test_broker_that_only_accepts_connections_is_probed_again_and_again(around):
+def test_client_keeps_probing_a_broker_that_accepts_connections_but_never_replies(around):
     around.on_connected()
     for now in (NOW, NOW + BROKER_PROBE_INTERVAL):
         around.tick(now, is_idle=True)
         assert around.take_probes() == [Probe("broker", "status")]
 
 
-def test_lost_broker_cancels_only_the_wait_for_its_own_reply(around):
+def test_losing_the_broker_does_not_cancel_the_timeout_of_a_direct_server_request(around):
     alone = connected()
     for choice in (around, alone):
         choice.on_request(NOW)
@@ -318,7 +318,7 @@ def test_timeout_for_an_unplugged_broker_adapts_to_network_latency(trip):
     assert choice.current == "server"
 
 
-def test_network_that_suddenly_gets_slow_keeps_the_client_at_the_broker():
+def test_client_stays_with_the_broker_when_the_network_suddenly_slows_down():
     choice, _now = probed(0.0)
     assert probed_address(choice, choice.deadline(), is_idle=False)
     choice.on_reply("broker", {"server": "s1"}, NOW + 3)
@@ -326,7 +326,7 @@ def test_network_that_suddenly_gets_slow_keeps_the_client_at_the_broker():
     assert (choice.current, choice.address) == ("broker", "")
 
 
-def test_client_leaves_a_broker_that_answers_only_probes_after_the_usual_timeout():
+def test_client_abandons_a_broker_that_answers_probes_but_not_requests():
     choice, now = probed(0.0)
     while now < NOW + SILENT:
         assert choice.has_broker
@@ -336,13 +336,13 @@ def test_client_leaves_a_broker_that_answers_only_probes_after_the_usual_timeout
     assert (now, choice.has_broker) == (NOW + SILENT, False)
 
 
-def test_teacher_connects_only_to_own_servers_even_if_another_coordinates():
+def test_client_with_a_server_allowlist_does_not_fail_over_to_other_servers():
     choice = informed(allowed_servers={"s1": "tcp://old:1"})
     choice.on_lost("broker", NOW)
     assert [probed_address(choice, NOW + seconds) for seconds in (0, 10, 20)] == [SERVERS["s1"]] * 3
 
 
-def test_server_of_another_cluster_does_not_replace_the_list(around):
+def test_client_ignores_a_server_list_from_another_cluster(around):
     around.on_reply("server", reply_with_list(cluster="copy"), NOW)
     assert around.server_list.cluster == "ours"
     assert probed_address(around)
@@ -360,14 +360,14 @@ def test_client_stays_at_its_server_during_an_election(around):
 
 
 @pytest.mark.parametrize("reply", [{"server": "s1"}, {"code": "overloaded"}])
-def test_reply_without_a_server_list_keeps_the_reference_in_use(reply):
+def test_client_falls_back_to_the_reference_if_the_broker_sent_no_server_list(reply):
     choice = connected(reference=REFERENCE)
     choice.on_reply("broker", reply, NOW)
     choice.on_lost("broker", NOW)
     assert probed_address(choice) == REFERENCE
 
 
-def test_second_round_begins_at_once_if_no_server_has_a_coordinator():
+def test_client_retries_servers_immediately_if_none_of_them_has_a_quorum():
     choice = informed()
     choice.on_lost("broker", NOW)
     choice.tick(NOW, is_idle=True)
@@ -375,29 +375,29 @@ def test_second_round_begins_at_once_if_no_server_has_a_coordinator():
     assert [answer_probe(choice, quorum=False) for _server in SERVERS] == [SERVERS[name] for name in ("s1", "s2", "s2")]
 
 
-def test_late_reply_to_a_probe_does_not_begin_another_search(around):
+def test_late_probe_reply_does_not_trigger_another_failover(around):
     assert answer_probe(around, quorum=False) is None
     assert (around.current, around.server) == ("server", "s3")
 
 
-def test_server_that_has_left_the_list_is_named_by_its_address(around):
+def test_client_identifies_its_server_by_address_once_it_is_no_longer_listed(around):
     around.on_reply("server", reply_with_list("s1", servers={"s1": SERVERS["s1"]}), NOW)
     assert around.server == SERVERS["s3"]
 
 
 @pytest.mark.parametrize("event", ["opening", "lost"])
-def test_broker_on_a_new_connection_is_asked_for_the_list_at_once(event):
+def test_client_requests_the_server_list_after_reconnecting_to_the_broker(event):
     choice = informed()
     choice.on_opening(NOW) if event == "opening" else choice.on_lost("broker", NOW)
     choice.on_handshake()
     assert choice.on_request(NOW) == {"entrances": True}
 
 
-def test_server_is_not_asked_for_the_list_in_place_of_a_new_broker(around):
+def test_client_does_not_request_the_server_list_again_after_failing_over_to_a_server(around):
     assert around.on_request(NOW) == {}
 
 
-def test_first_server_is_asked_for_the_list():
+def test_client_without_a_broker_requests_the_server_list_from_the_first_server():
     choice = EndpointChoice(DEFAULTS, reference=REFERENCE)
     choice.on_opening(NOW)
     probed_address(choice, NOW + CONNECT_GRACE)
@@ -406,7 +406,7 @@ def test_first_server_is_asked_for_the_list():
     assert (choice.current, choice.on_request(NOW + CONNECT_GRACE)) == ("server", {"entrances": True})
 
 
-def test_client_that_learns_of_another_cluster_searches_at_once(around):
+def test_client_probes_servers_immediately_when_it_detects_a_different_cluster(around):
     around.on_other_cluster(NOW)
     assert probed_address(around) == SERVERS["s3"]
 
@@ -423,7 +423,7 @@ def test_unexpected_probe_reply_sets_no_timer():
     assert choice.deadline() == float("inf")
 
 
-def test_server_list_in_a_probe_reply_counts_as_the_brokers_list():
+def test_client_does_not_request_the_server_list_if_a_probe_reply_included_it():
     choice = connected()
     choice.on_probe_reply("broker", reply_with_list(), NOW)
     assert choice.on_request(NOW) == {}
@@ -443,7 +443,7 @@ def test_probe_timeout_uses_typical_round_trip_for_the_broker_and_worst_for_a_se
     assert choice.deadline() == pytest.approx(now + PROBE_TIMEOUT + 2 * trip)
 
 
-def test_slow_network_prolongs_only_the_wait_for_a_server_that_has_not_answered():
+def test_slow_network_extends_the_probe_timeout_but_does_not_delay_trying_the_next_server():
     choice = informed(round_trips=measured(0.3))
     choice.on_lost("broker", NOW)
     probed_address(choice)
@@ -451,7 +451,7 @@ def test_slow_network_prolongs_only_the_wait_for_a_server_that_has_not_answered(
     assert answer_probe(choice, quorum=False) == SERVERS["s1"]
 
 
-def test_unlisted_allowed_server_is_tried_at_its_original_address():
+def test_allowlisted_server_missing_from_the_server_list_is_tried_at_its_configured_address():
     choice = informed(allowed_servers={"s9": "tcp://old:9"})
     choice.on_lost("broker", NOW)
     assert probed_address(choice) == "tcp://old:9"

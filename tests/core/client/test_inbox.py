@@ -126,7 +126,7 @@ def test_latest_messages_are_fetched_after_some_time_without_publications(inbox)
     assert shown(inbox) == [1]
 
 
-def test_topic_that_only_begins_with_a_subscribed_name_is_ignored(inbox):
+def test_inbox_ignores_topics_that_match_a_subscription_only_by_prefix(inbox):
     """SUB matches prefixes: `ana` also receives `anabela`."""
     inbox.on_publication(item(1, "geral-2"), NOW)
     assert inbox.fetches() == []
@@ -343,7 +343,7 @@ def test_subscription_follows_its_channel_through_renames(names, changes):
     assert servers.settle() == [*(ChannelChange(*change) for change in changes), (names[0], "oi")]
 
 
-def test_new_topic_is_shown_once():
+def test_channel_topic_change_is_delivered_once():
     servers = Names()
     servers.about = "sexta"
     assert servers.settle() == [ChannelChange(name, "topic", "sexta") for name in "ab"]
@@ -391,7 +391,7 @@ def test_unanswered_fetch_is_repeated_at_a_new_endpoint_at_once(inbox):
     ],
     ids=["same channel", "same name", "direct messages", "only the latest"],
 )
-def test_another_inboxs_page_is_used_only_if_it_continues_our_channel(fetch, created, delivered):
+def test_inbox_uses_a_shared_history_page_only_if_it_continues_the_same_channel(fetch, created, delivered):
     inbox = Inbox(DEFAULTS)
     inbox.follow("geral", direct=False, now=BEGAN, after=0, created=5)
     inbox.on_shared_history(fetch, HistoryPage(tuple(items(1, 2)), index=12, created=created), NOW)

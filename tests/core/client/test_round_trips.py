@@ -10,12 +10,12 @@ def measured(*samples):
     return trips
 
 
-def test_one_late_reply_extends_only_the_give_up_timeouts():
+def test_one_slow_reply_raises_the_worst_round_trip_time_but_not_the_median():
     trips = measured(0.01, 0.01, 2.0)
     assert (trips.median, trips.worst) == (0.01, 2.0)
 
 
-def test_waits_get_short_again_when_the_network_has_recovered():
+def test_worst_round_trip_estimate_drops_again_after_the_network_recovers():
     assert measured(3.0, *[0.01] * SAMPLES).worst == 0.01
 
 
@@ -25,5 +25,5 @@ def test_write_delayed_by_an_election_does_not_extend_timeouts():
     assert trips.worst == 0.01
 
 
-def test_sleeping_computer_cannot_make_a_wait_endless():
+def test_round_trip_estimate_is_capped_after_the_computer_sleeps():
     assert measured(3600.0).worst == ROUND_TRIP_MAX

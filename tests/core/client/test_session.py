@@ -121,7 +121,7 @@ def test_success_after_an_unknown_outcome_is_reported_as_success(session):
     assert ended(session) == [(number, "ok")]
 
 
-def test_refusal_of_an_earlier_attempt_is_not_final(session):
+def test_client_ignores_a_refusal_of_an_earlier_attempt_while_a_retry_is_pending(session):
     """The newest attempt may still be executed: for example if the user logged in after the refusal."""
     number = write(session)
     (first,) = session.take()
@@ -156,7 +156,7 @@ def test_answer_to_a_finished_request_is_ignored(session):
     assert ended(session) == [(number, "ok")]
 
 
-def test_idle_session_has_no_deadline(session):
+def test_idle_client_session_schedules_no_timer(session):
     assert session.deadline() == float("inf")
 
 
@@ -225,7 +225,7 @@ def test_forbidden_write_after_a_lost_attempt_has_an_unknown_outcome():
 @pytest.mark.parametrize(
     ("first", "second", "result"), [(False, False, "refused"), (True, False, "unknown"), (False, True, "unknown")]
 )
-def test_refusal_is_unknown_if_a_lost_attempt_may_overtake_it(session, first, second, result):
+def test_refused_retry_has_an_unknown_outcome_if_the_lost_attempt_could_still_commit(session, first, second, result):
     number = write(session)
     session.take(is_direct=first)
     session.on_disconnected(NOW)
@@ -235,7 +235,7 @@ def test_refusal_is_unknown_if_a_lost_attempt_may_overtake_it(session, first, se
     assert ended(session) == [(number, result)]
 
 
-def test_request_that_waited_for_an_endpoint_is_sent_once_with_a_definite_outcome(session):
+def test_request_queued_while_disconnected_is_sent_once_and_gets_a_definite_outcome(session):
     number = write(session)
     session.tick(NOW + DEFAULTS.client_attempt)
     session.on_disconnected(NOW + DEFAULTS.client_attempt)
@@ -266,7 +266,7 @@ def test_reads_are_linearizable_until_the_broker_catches_up_with_a_server(sessio
     assert level(8) is None
 
 
-def test_request_carries_its_service_and_ends_with_its_reply(session):
+def test_client_session_sends_a_request_and_completes_it_with_the_reply(session):
     number = write(session)
     (attempt,) = session.take()
     assert (attempt.service, session.deadline()) == ("publish", NOW + DEFAULTS.client_attempt)
@@ -275,7 +275,7 @@ def test_request_carries_its_service_and_ends_with_its_reply(session):
 
 
 @pytest.mark.parametrize(("way", "level"), [({}, None), ({"is_direct": True}, "linear")])
-def test_first_log_entry_counts_as_seen_only_at_that_endpoint(session, way, level):
+def test_read_through_the_broker_is_linearizable_after_a_write_that_bypassed_it(session, way, level):
     write(session)
     session.on_answer(session.take(**way)[0].token, {"index": 1}, NOW, **way)
     session.submit("users", {}, NOW)
@@ -285,7 +285,7 @@ def test_first_log_entry_counts_as_seen_only_at_that_endpoint(session, way, leve
 @pytest.mark.parametrize(
     ("reply", "result"), [({"status": "erro"}, "refused"), (failure("overloaded") | {"final": True}, "overloaded")]
 )
-def test_failure_without_a_code_or_marked_as_final_is_not_repeated(session, reply, result):
+def test_error_reply_that_is_final_or_has_no_error_code_is_not_retried(session, reply, result):
     number = write(session)
     session.on_answer(session.take()[0].token, reply, NOW)
     assert ended(session) == [(number, result)]
@@ -302,7 +302,7 @@ def test_refusal_through_the_broker_is_definite_after_a_lost_attempt(session, mo
 
 
 @pytest.mark.parametrize(("service", "is_sent_again"), [("login", False), ("users", True)])
-def test_request_that_cannot_be_stored_times_out_with_its_last_reason(session, service, is_sent_again):
+def test_request_with_no_possible_effect_reports_its_last_error_on_timeout(session, service, is_sent_again):
     number = session.submit(service, {}, NOW)
     session.on_answer(session.take()[0].token, failure("overloaded"), NOW)
     assert session.is_idle
@@ -325,7 +325,7 @@ def test_slow_network_prolongs_each_attempt_and_the_time_limit():
     assert now == NOW + DEFAULTS.client_deadline + trips.allowance
 
 
-def test_deadline_is_that_of_the_most_urgent_request(session):
+def test_client_session_timer_is_set_to_the_earliest_request_timeout(session):
     write(session)
     write(session, NOW + 1)
     assert session.deadline() == NOW + DEFAULTS.client_attempt

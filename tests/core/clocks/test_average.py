@@ -18,7 +18,7 @@ def test_clocks_that_agree_are_averaged():
     assert average(0.0, 0.03, -0.06) == (-0.01, [0, 1, 2])
 
 
-def test_average_of_one_clock_is_its_time():
+def test_average_of_a_single_clock_equals_that_clock():
     assert average(0.0) == (0.0, [0])
 
 
@@ -84,7 +84,7 @@ def test_minority_of_wrong_clocks_cannot_change_the_average(honest, data):
 
 
 @given(st.floats(-1e6, 1e6), st.integers(1, 9))
-def test_average_of_equal_clocks_is_their_time(value, count):
+def test_average_of_identical_clocks_equals_their_common_value(value, count):
     found = fault_tolerant_average([value] * count)
     assert found is not None
     assert found[0] == pytest.approx(value)

@@ -43,7 +43,7 @@ def test_error_of_a_clock_measurement_is_half_the_round_trip():
     ("ours", "theirs", "added"),
     [(0.01, 0.0, 0.01), (0.001, 0.02, 0.02), (0.0, None, 1 / 64), (0.0, float("nan"), 1 / 64), (0.0, -1.0, 1 / 64)],
 )
-def test_error_includes_clock_resolution_and_defaults_to_that_of_windows(ours, theirs, added):
+def test_clock_measurement_error_includes_the_resolution_of_both_clocks(ours, theirs, added):
     keeper = Timekeeper("b")
     keeper.node.clock.resolution = ours
     keeper.reply_with_offsets(("b", 0.0), resolution=theirs)
@@ -76,7 +76,7 @@ def test_repeated_clock_answer_does_not_count_as_an_answer_to_the_next_request()
 
 
 @pytest.mark.parametrize("is_released", [False, True])
-def test_stalled_coordinator_abandons_its_round_and_starts_the_next_after_the_wait(is_released):
+def test_pausing_clock_synchronization_abandons_the_current_round_and_delays_the_next(is_released):
     keeper = Timekeeper("b", "c")
     keeper.reply_with_offsets(("b", 0.0))
     keeper.node.berkeley.pause_until(keeper.time.now + 2 * DEFAULTS.sync_idle)

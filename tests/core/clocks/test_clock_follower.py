@@ -39,20 +39,20 @@ def clock(server):
     return server.node.clock.read_corrected(server.time.now) - server.time.now - 1_700_000_000
 
 
-def test_follower_sends_its_time(server):
+def test_follower_answers_a_clock_request_with_its_current_time(server):
     told = ask(server, 1, attempt=2)
     assert (told.epoch, told.round, told.attempt) == (NEW, 1, 2)
     assert told.time == pytest.approx(server.node.clock.read(server.time.now), rel=0, abs=1e-5)
 
 
-def test_sent_time_includes_the_current_correction(server):
+def test_followers_reported_time_includes_its_pending_clock_correction(server):
     ask(server, 1)
     adjust(server, 1, 0.1)
     assert ask(server, 2).time == pytest.approx(server.node.clock.read(server.time.now) + 0.1, rel=0, abs=1e-5)
 
 
 @pytest.mark.parametrize(("seconds", "how"), [(-5.0, "step"), (0.05, "slew")])
-def test_correction_is_applied_and_reported(server, seconds, how):
+def test_follower_applies_a_clock_correction_and_emits_an_event(server, seconds, how):
     ask(server, 1)
     adjust(server, 1, seconds)
     assert clock(server) == pytest.approx(seconds)

@@ -52,16 +52,16 @@ def test_clock_of_an_external_server_is_read_through_the_course_protocol(keeper,
 
 
 @pytest.mark.parametrize("place", [{"address": "127.0.0.1:5999"}, {"address": "", "addr": PLACE}])
-def test_address_of_an_external_server_is_read_from_the_field_address_or_addr(place):
+def test_external_server_address_is_accepted_under_either_the_address_or_addr_key(place):
     (question,) = keeper_with({"name": "node", "rank": 9, **place}).external_requests()
     assert question.address == PLACE
 
 
-def test_learner_that_is_cut_off_is_not_reached_as_an_external_server():
+def test_unreachable_learner_is_not_mistaken_for_an_external_server():
     assert keeper_with({**STRANGER, "name": "s5", "replica": "its-id"}).external_requests() == []
 
 
-def test_time_sent_to_a_wrong_external_clock_includes_the_expected_delay(keeper, question):
+def test_correction_sent_to_an_external_clock_compensates_for_network_delay(keeper, question):
     keeper.time.now += 0.016
     answer(keeper, question, time=now_of(keeper) - 0.008 + 90.0, clock=4)
     (told,) = keeper.external_requests()

@@ -116,7 +116,7 @@ def test_server_that_expects_a_different_number_of_founders_is_ignored():
 
 
 @pytest.mark.parametrize("wrong", [{"cluster": ""}, {"cluster": 7}, {"genesis": 7}])
-def test_newcomer_ignores_a_list_of_members_without_cluster_or_founders(wrong):
+def test_joining_server_ignores_a_member_list_without_a_cluster_id_or_founding_voters(wrong):
     members = {"cluster": "c1", "genesis": [["r-a", "a"]]}
     discovery = ClusterDiscovery(0.0)
     discovery.on_members(members | wrong)

@@ -159,7 +159,7 @@ def test_candidate_waits_until_it_has_received_the_better_log():
     assert server.plays(Role.CANDIDATE)
 
 
-def test_candidate_fetches_entries_again_only_after_its_probe_has_overtaken_them():
+def test_candidate_repeats_a_log_fetch_only_after_a_probe_reply_shows_it_was_lost():
     """R1: a probe asks for no entries."""
     server = server_with_log([OLD])
     stand_in_epoch_4(server, "c")
@@ -184,7 +184,7 @@ def test_entries_from_the_wrong_server_or_for_the_wrong_epoch_are_ignored():
     assert server.node.log.last == OLD.position
 
 
-def test_log_that_differs_from_the_promised_one_is_not_adopted():
+def test_candidate_gives_up_if_the_fetched_log_does_not_match_the_voters_promise():
     """P4: if the sender of the log follows a newer epoch meanwhile, the candidate gives up and starts again later."""
     server = server_with_log([OLD])
     become_candidate(server, "c")
@@ -282,7 +282,7 @@ def test_candidate_outside_the_adopted_configuration_commits_the_log_and_steps_d
 
 
 @pytest.mark.parametrize("source_has", ["no entries", "another log"])
-def test_candidate_gives_up_if_the_best_log_does_not_continue_its_own(source_has):
+def test_candidate_gives_up_if_the_fetched_entries_do_not_extend_its_log(source_has):
     committed = batch_of(1, 1, [Noop()])
     better = batch_of(3, 2, [Noop()], committed.chain, name="c")
     server = server_with_log([committed], commit=1)

@@ -57,7 +57,7 @@ def test_server_without_a_rank_sends_no_pre_vote():
     assert calls(server) == ["a", "c"]
 
 
-def test_server_asked_in_an_election_round_changes_nothing_on_its_disk(b):
+def test_answering_a_pre_vote_does_not_change_persistent_state(b):
     """E1 and thesis §9.6: a pre-vote does not raise terms."""
     before = dict(b.disk.meta), b.node.replica.promised
     b.receive(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=77)))
@@ -79,7 +79,7 @@ def test_election_round_with_missing_answers_ends_at_its_time_limit(b):
 
 
 @pytest.mark.parametrize("from_c", [[], [{"rank": 0, "eligible": False}]], ids=["silent", "without a rank"])
-def test_server_waits_a_limited_time_for_an_expected_higher_rank(b, from_c):
+def test_server_delays_its_candidacy_briefly_for_an_expected_higher_ranked_server(b, from_c):
     """E8."""
     b.node.election.readiness.expect_higher_rank(b.time.now)
     b.receive(answer("a"), *(answer("c", **fields) for fields in from_c))
@@ -89,13 +89,13 @@ def test_server_waits_a_limited_time_for_an_expected_higher_rank(b, from_c):
     assert b.plays(Role.CANDIDATE)
 
 
-def test_server_does_not_wait_for_an_expected_server_that_cannot_coordinate(b):
+def test_server_does_not_delay_its_candidacy_for_an_ineligible_higher_ranked_server(b):
     b.node.election.readiness.expect_higher_rank(b.time.now)
     b.receive(answer("a"), answer("c", rank=3, eligible=False))
     assert b.plays(Role.CANDIDATE)
 
 
-def test_second_election_does_not_wait_for_the_expected_server(b):
+def test_server_waits_for_a_higher_ranked_peer_only_in_the_first_election(b):
     b.node.election.readiness.expect_higher_rank(b.time.now)
     b.receive(heartbeat())
     b.node.on_disconnected("r-c", b.time.now)
@@ -158,7 +158,7 @@ def test_server_starts_an_election_round_if_a_server_of_lower_rank_sends_a_pre_v
     assert calls(server) == ["a", "b"]
 
 
-def test_server_only_answers_if_a_server_of_higher_rank_sends_a_pre_vote(b):
+def test_pre_vote_from_a_higher_ranked_server_is_answered_without_starting_an_election(b):
     b.wait(DEFAULTS.call_round + 0.1)
     calls(b)
     b.receive(from_peer("c", PreVote(round=1, rank=3, max_epoch_counter=0)))
@@ -184,7 +184,7 @@ def test_server_yields_only_twice_to_a_server_that_never_becomes_coordinator(b):
     assert b.plays(Role.CANDIDATE)
 
 
-def test_hearing_from_a_coordinator_resets_the_number_of_yields(b):
+def test_server_yields_to_a_higher_rank_again_after_hearing_from_a_coordinator(b):
     b.receive(answer("a"), answer("c", rank=3))
     b.receive(heartbeat("c"))
     b.wait(3.0)
@@ -256,7 +256,7 @@ def test_voter_sends_no_pre_vote_while_the_candidate_copies_its_log(b):
     assert calls(b) == ["a", "c"]
 
 
-def test_suspended_server_sends_no_pre_vote_when_it_continues(b):
+def test_server_resuming_from_a_pause_does_not_immediately_start_an_election(b):
     """E6: the time between two iterations does not count, and messages are handled before timers."""
     b.receive(heartbeat("c"))
     calls(b)

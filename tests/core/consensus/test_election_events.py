@@ -111,7 +111,7 @@ def test_refused_promise_is_reported_with_its_reason(b):
     assert events_of(b, Promised) == []
 
 
-def test_new_follower_is_reported_with_its_coordinator(b):
+def test_role_change_event_of_a_new_follower_names_its_coordinator(b):
     b.node.on_peer(heartbeat(), b.time.now)
     b.turn()
     changed = events_of(b, RoleChanged)[-1]

@@ -54,7 +54,7 @@ CASES = {
 
 
 @pytest.mark.parametrize(("own", "peers", "reason"), CASES.values(), ids=CASES)
-def test_round_is_bad_only_if_a_peer_is_faster(own, peers, reason):
+def test_voter_is_considered_slow_only_if_a_peer_is_faster(own, peers, reason):
     assert find_unfit_reason(own, peers, TO_FALL_BEHIND) == reason
 
 
@@ -75,7 +75,7 @@ SUCCESSORS = {
 
 
 @pytest.mark.parametrize(("own", "peers", "successor"), SUCCESSORS.values(), ids=SUCCESSORS)
-def test_successor_must_be_clearly_faster_for_clients(own, peers, successor):
+def test_unfit_coordinator_picks_a_successor_only_if_it_is_clearly_faster(own, peers, successor):
     assert choose_successor(own, dict(zip("abcd", peers, strict=False))) == successor
 
 
@@ -103,7 +103,7 @@ def test_single_long_stall_does_not_make_a_voter_unfit():
 
 
 @pytest.mark.parametrize(("bad_seconds", "is_unfit"), [(2, False), (3, True)])
-def test_recurring_slowness_counts_only_if_it_fills_most_of_the_time(bad_seconds, is_unfit):
+def test_intermittently_slow_voter_is_unfit_only_if_it_is_slow_most_of_the_time(bad_seconds, is_unfit):
     rounds = Rounds()
     for _ in range(10):
         rounds.run(QUICK, 2)
@@ -111,13 +111,13 @@ def test_recurring_slowness_counts_only_if_it_fills_most_of_the_time(bad_seconds
     assert rounds.fitness.is_unfit is is_unfit
 
 
-def test_suspected_voter_is_ready_again_without_a_quiet_period():
+def test_briefly_slow_voter_is_eligible_to_lead_again_without_a_cooldown():
     rounds = Rounds()
     assert not rounds.run(SLOW, 0.5).is_ready(10, rounds.now)
     assert rounds.run(QUICK, 0.5).is_ready(10, rounds.now)
 
 
-def test_recovered_voter_is_fit_after_six_seconds_and_ready_after_the_quiet_time():
+def test_recovered_voter_is_fit_after_six_seconds_and_eligible_to_lead_after_a_cooldown():
     rounds = Rounds()
     rounds.run(SLOW, 60)
     assert rounds.run(QUICK, 5.5).is_unfit
@@ -125,20 +125,20 @@ def test_recovered_voter_is_fit_after_six_seconds_and_ready_after_the_quiet_time
     assert [rounds.fitness.is_ready(10, now) for now in (69.5, 70)] == [False, True]
 
 
-def test_displayed_reason_lasts_two_good_rounds_and_returns_after_a_relapse():
+def test_unfit_warning_clears_shortly_after_recovery_and_returns_on_a_relapse():
     rounds, no_proxy = Rounds(), UnfitReason("proxy")
     steps = ((NO_PROXY, 5.5), (NO_PROXY, 0.5), (QUICK, 1), (QUICK, 0.5), (NO_PROXY, 0.5), (QUICK, 1.5))
     assert [rounds.run(*step).displayed_reason for step in steps] == [None, no_proxy, no_proxy, None, no_proxy, None]
 
 
-def test_intermittent_fault_stays_displayed_between_episodes_unlike_a_later_steady_one():
+def test_unfit_warning_stays_visible_between_episodes_of_an_intermittent_fault():
     rounds = Rounds()
     steps = ((SLOW, 2), (QUICK, 1), (SLOW, 1), (SLOW, 4), (QUICK, 5.5), (QUICK, 18.5), (SLOW, 6), (QUICK, 1.5))
     shown = [rounds.run(*step).displayed_reason is not None for step in steps]
     assert shown == [False, False, False, True, True, False, True, False]
 
 
-def test_relapse_slows_the_recovery_and_restarts_the_quiet_time():
+def test_relapse_of_an_unfit_voter_delays_its_recovery_and_restarts_its_cooldown():
     rounds = Rounds()
     for own, seconds in ((SLOW, 6), (QUICK, 3), (SLOW, 1), (QUICK, 15.5)):
         assert rounds.run(own, seconds).is_unfit
@@ -146,7 +146,7 @@ def test_relapse_slows_the_recovery_and_restarts_the_quiet_time():
     assert [rounds.fitness.is_ready(20, now) for now in (29.5, 30)] == [False, True]
 
 
-def test_speed_between_the_thresholds_keeps_the_current_verdict():
+def test_voter_fitness_does_not_change_while_its_latency_is_between_the_two_thresholds():
     rounds = Rounds()
     assert not rounds.run(voter(0.13), 20).is_unfit
     rounds.run(SLOW, 6)
@@ -168,7 +168,7 @@ def test_voter_among_slow_peers_recovers_when_it_matches_their_speed():
     assert rounds.run(SLOW, 6, peers=[SLOW]).is_fit
 
 
-def test_reason_shows_the_latest_measurements_and_the_current_fault():
+def test_unfit_reason_reflects_the_latest_measurements_and_the_current_fault():
     rounds = Rounds()
     rounds.run(SLOW, 60)
     assert rounds.run(voter(0.7), 0.5, peers=[voter(0.2, own_seconds=0.02)]).reason == UnfitReason("disk", 0.7, 0.2)

@@ -64,7 +64,7 @@ def test_server_with_preemption_turned_off_does_not_request_a_handover():
     assert target.deadline() == float("inf")
 
 
-def test_each_short_time_as_coordinator_doubles_the_wait_before_a_handover_up_to_a_limit(target):
+def test_handover_delay_doubles_after_each_short_term_as_coordinator_up_to_a_limit(target):
     """H4."""
     required = [target.delay]
     for _ in range(6):
@@ -74,7 +74,7 @@ def test_each_short_time_as_coordinator_doubles_the_wait_before_a_handover_up_to
     assert required[-1] == DELAY_MAX
 
 
-def test_long_time_as_coordinator_resets_the_wait_before_a_handover_only_once(target):
+def test_handover_delay_is_reset_once_after_a_long_term_as_coordinator(target):
     target.on_elected(0.0)
     assert not target.reset_delay_if_due(DELAY_RESET_AFTER - 0.1)
     assert target.reset_delay_if_due(DELAY_RESET_AFTER)

@@ -148,7 +148,7 @@ def test_append_waits_until_the_coordinator_has_accepted_the_hello(is_accepted):
     assert [message.match for _, message in server.take_sent(AppendAccepted)] == ([1] if is_accepted else [])
 
 
-def test_server_accepted_only_by_the_coordinator_follows_but_does_not_take_over():
+def test_server_acknowledged_only_by_the_coordinator_replicates_but_refuses_a_handover():
     server = Server("b", "abcde", rank=2, greeted=False)
     server.receive(answer("c", life_of(server)))
     for _ in range(round(1.5 * DEFAULTS.stable / 0.1)):

@@ -27,7 +27,7 @@ def elects(group):
 
 
 @pytest.mark.parametrize("behind", "bc")
-def test_two_of_three_voters_elect_even_if_the_restarted_one_knows_only_two(behind):
+def test_two_of_three_voters_elect_a_coordinator_although_one_has_a_stale_voter_list(behind):
     group = ServerGroup("a", greeted=False)
     group.pass_time(0.5)
     promote(group, "b")
@@ -43,7 +43,7 @@ def test_two_of_three_voters_elect_even_if_the_restarted_one_knows_only_two(behi
     assert voters_of(group[behind]) == "abc"
 
 
-def test_three_of_five_voters_elect_even_if_one_does_not_know_the_other_two():
+def test_three_of_five_voters_elect_a_coordinator_although_one_has_a_stale_voter_list():
     group = ServerGroup("a", "b", "c", greeted=False)
     group.pass_time(0.5)
     group.cut = {"a"}
@@ -69,7 +69,7 @@ def change_voters(server, names):
     server.receive(from_peer("a", append))
 
 
-def test_server_calls_an_election_if_a_change_of_the_voters_has_completed_its_majority():
+def test_server_starts_an_election_once_a_membership_change_gives_its_hello_a_majority():
     c = Server("c", "ab", rank=3, greeted=False)
     accepted(c, "a")
     change_voters(c, "abc")
@@ -82,7 +82,7 @@ def test_server_calls_an_election_if_a_change_of_the_voters_has_completed_its_ma
     [(position(1, 2), "abc", 1), (position(1, 2), "abcd", 0), (position(1, 1), "abc", 0)],
     ids=["majority of a better log", "half of a better log", "majority of an equal log"],
 )
-def test_voters_of_another_server_count_only_if_its_log_is_better(last, voters, promises):
+def test_server_uses_a_peers_voter_list_only_if_that_peers_log_is_more_up_to_date(last, voters, promises):
     b = Server("b", "abc", rank=2)
     change_voters(b, "ab")
     b.greeted = False
@@ -93,7 +93,7 @@ def test_voters_of_another_server_count_only_if_its_log_is_better(last, voters, 
     assert len(b.take_sent(Promise)) == promises
 
 
-def test_voters_from_a_better_log_get_a_hello_even_if_they_never_run_for_election():
+def test_server_sends_hello_to_voters_it_learns_about_from_a_more_up_to_date_peer():
     a = Server("a", "abc", rank=1, greeted=False)
     accepted(a, "d", last=position(1, 3), config=config_of("abcde"))
     a.wait(HELLO_RETRY_INTERVAL)

@@ -142,14 +142,14 @@ def test_voter_is_not_removed_if_the_others_have_no_live_majority(lead):
     assert lead.names == list(VOTERS)
 
 
-def test_new_coordinator_does_not_count_on_a_voter_that_has_never_answered_it():
+def test_new_coordinator_refuses_a_removal_if_the_majority_would_depend_on_a_silent_voter():
     server = Server("c", VOTERS)
     establish(server, "a")
     assert ask(server, "remove", "a")["rule"] == "too_few_left"
     assert ask(server, "remove", "b") == {}, "proposed, and answered after the commit"
 
 
-def test_new_coordinator_reports_a_voter_as_promoted_only_if_that_has_answered_it():
+def test_promoting_an_existing_voter_succeeds_only_if_it_has_answered_the_new_coordinator():
     server = Server("c", VOTERS)
     establish(server, "a")
     assert ask(server, "promote", "a")["status"] == "OK"
@@ -285,7 +285,7 @@ def test_voter_with_a_new_disk_replaces_its_old_replica(lead):
     assert lead.names == ["b", "c", "a"]
 
 
-def test_new_replica_that_falls_silent_during_its_replacement_leaves_a_majority(lead):
+def test_coordinator_keeps_its_majority_if_a_replacement_replica_goes_silent_midway(lead):
     lead.alive.discard("a")
     lead.pass_time(DEFAULTS.quorum_timeout + 0.2)
     lead.lag("a2", name="a")
@@ -342,7 +342,7 @@ def test_full_cluster_does_not_promote_learners_automatically(lead):
     assert lead.replicas == list(VOTERS)
 
 
-def test_learner_that_has_never_been_a_voter_takes_a_vacant_place_among_the_voters(lead):
+def test_new_learner_is_promoted_automatically_after_a_voter_is_removed(lead):
     lead.change("remove", "a")
     lead.settle()
     lead.learn("x")
@@ -406,7 +406,7 @@ def test_dead_voter_is_not_replaced_if_only_the_teacher_may_change_voters(lesson
     assert "x" not in lesson.replicas
 
 
-def test_promotion_under_the_name_of_a_dead_voter_is_refused_or_replaces_it(lesson):
+def test_promoting_a_learner_with_a_dead_voters_name_replaces_that_voter(lesson):
     lesson.alive.discard("a")
     lesson.pass_time(DEFAULTS.quorum_timeout + 0.2)
     assert lesson.change("promote", "a")["rule"] == "learner_unknown"

@@ -177,7 +177,7 @@ def test_a_learner_that_lost_its_disk_keeps_its_name(lead):
 
 
 @pytest.mark.parametrize(("has_stopped_too", "is_replaced"), [(False, True), (True, False)])
-def test_lost_disk_is_replaced_only_if_the_other_voter_still_replies(lead, has_stopped_too, is_replaced):
+def test_voter_that_lost_its_disk_is_replaced_only_while_a_majority_is_alive(lead, has_stopped_too, is_replaced):
     lead.alive.discard("a")
     lead.pass_time(DEFAULTS.quorum_timeout / 2)
     if has_stopped_too:
@@ -232,7 +232,7 @@ def test_follower_without_a_coordinator_does_not_answer_a_join_request():
     assert (server.take_sent(JoinRedirect), server.take_sent(JoinRefused)) == ([], [])
 
 
-def test_server_whose_voters_are_all_gone_connects_to_a_listed_server_and_asks_to_join():
+def test_server_with_no_reachable_voters_asks_a_server_from_the_reference_list_to_join():
     server = Server("x", VOTERS, look_up=True)
     server.node.on_list([{"replica": "r-n", "name": "n", "address": "at n"}], server.time.now)
     server.turn(JOIN_RETRY_INTERVAL)
@@ -240,12 +240,12 @@ def test_server_whose_voters_are_all_gone_connects_to_a_listed_server_and_asks_t
     assert ("r-n", "n", "at n") in connected(server), "without a connection, the request never arrives"
 
 
-def test_newcomer_whose_log_is_in_a_stream_is_refused(lead):
+def test_server_that_keeps_its_log_in_nats_cannot_join_a_disk_based_cluster(lead):
     lead.receive(from_peer("x", Join(name="x", address="at x", is_streamed=True)))
     assert (lead.refused(), lead.learners) == ([("x", "log_on_disk")], set())
 
 
-def test_late_rejection_of_a_forgotten_learner_is_ignored(lead):
+def test_late_append_rejection_from_a_dropped_learner_is_ignored(lead):
     lead.learn("x")
     lead.alive.remove("x")
     lead.sleep(LEARNER_TIMEOUT)

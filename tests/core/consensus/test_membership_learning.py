@@ -51,7 +51,7 @@ def test_join_request_contains_the_name_and_address_of_the_learner(x):
     assert (message.name, message.address) == ("x", "at x")
 
 
-def test_join_request_is_addressed_to_any_replica_at_the_address(x):
+def test_join_request_does_not_name_a_receiver_replica_id(x):
     """The address may belong to another replica now, so the message names none."""
     assert {message.receiver for _, message in x.take_sent(Join)} == {""}
 
@@ -185,7 +185,7 @@ def denied(server, *, live):
         server.receive(from_peer(name, answer))
 
 
-def test_voter_sends_a_join_request_if_the_coordinator_contacts_only_the_others():
+def test_voter_asks_to_rejoin_if_its_peers_hear_from_the_coordinator_but_it_does_not():
     """Its own log still has it as a voter, but the coordinator sends it nothing."""
     server = Server("b", VOTERS, rank=2)
     denied(server, live=True)

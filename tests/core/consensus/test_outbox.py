@@ -116,7 +116,7 @@ def test_only_the_newest_value_of_a_key_is_written_with_the_next_disk_write(outb
     assert not outbox.has_persistent_values
 
 
-def test_disk_write_with_a_wrong_number_raises_an_assertion_error(outbox):
+def test_disk_write_with_an_out_of_sequence_number_raises_an_assertion_error(outbox):
     with pytest.raises(AssertionError):
         outbox.persist(Persist(2))
 
@@ -151,7 +151,7 @@ def test_publication_keeps_its_entrys_time_and_lamport_timestamp(outbox, lamport
     assert lamport.value == 6
 
 
-def test_each_effect_has_its_own_lamport_timestamp(outbox, lamport):
+def test_lamport_clock_advances_as_each_outgoing_message_leaves_the_outbox(outbox, lamport):
     event = BrokerOpened(role="b", start=1)
     outbox.send("r-b", REFUSE)
     outbox.report(event)
@@ -160,7 +160,7 @@ def test_each_effect_has_its_own_lamport_timestamp(outbox, lamport):
     assert left == [(6, SendPeer), (6, Report), (7, SendPeer)]
 
 
-def test_effects_are_returned_only_once(outbox):
+def test_outbox_is_empty_after_its_pending_effects_are_taken(outbox):
     outbox.send("r-b", REFUSE)
     assert len(list(outbox.take(1.0))) == 1
     assert outbox.is_empty

@@ -42,7 +42,7 @@ def test_hello_with_a_shorter_log_in_the_same_epoch_is_refused(memory):
     assert not memory.check_hello(hello(3, last=9, nonce=2)).accepted
 
 
-def test_log_lengths_of_different_epochs_are_not_compared(memory):
+def test_hello_with_a_shorter_log_is_accepted_if_its_epoch_is_newer(memory):
     """Scenario S36: an acknowledged, uncommitted suffix was correctly replaced in a newer epoch."""
     assert memory.check_hello(hello(3, promised=6, last=4, nonce=2)).accepted
 
@@ -98,14 +98,14 @@ def test_incarnation_number_of_a_peer_is_stored(memory):
     assert again.check_hello(hello(2, promised=0, last=0, nonce=1)).accepted, "the same life, greeting again"
 
 
-def test_only_changed_values_are_written(memory):
+def test_remembered_peer_state_is_persisted_only_when_it_changes(memory):
     assert len(memory.take_changes()) == 1
     assert memory.take_changes() == []
     memory.record("r-a", 2, epoch(5), 10)
     assert memory.take_changes() == []
 
 
-def test_stored_values_about_peers_are_recognised_by_their_keys(memory):
+def test_storage_keys_of_peer_state_are_distinguished_from_other_metadata_keys(memory):
     assert all(is_peer_memory_key(key) for key, _ in memory.take_changes())
     assert not is_peer_memory_key("promised")
 

@@ -34,7 +34,7 @@ def test_damaged_server_requests_only_the_damaged_entries(patient):
     assert patient.met == ["a", "c"]
 
 
-def test_request_for_damaged_entries_is_repeated_only_after_its_probe_is_answered(patient):
+def test_log_repair_request_is_repeated_only_after_a_probe_reply_shows_it_was_lost(patient):
     patient.asked()
     patient.turn(RETRY_INTERVAL / 2)
     assert patient.asked() == []
@@ -44,7 +44,7 @@ def test_request_for_damaged_entries_is_repeated_only_after_its_probe_is_answere
     assert patient.ask_again() == [("a", 5, 4), ("c", 5, 8)]
 
 
-def test_repair_asks_only_the_peer_that_sends_entries_until_that_one_falls_silent(patient):
+def test_log_repair_fetches_from_one_peer_until_that_peer_goes_silent(patient):
     patient.asked()
     first_part = divided(LOG, 4, 2, 2, 4)[1]
     patient.receive(give(first_part), give(first_part, name="c"))
@@ -101,7 +101,7 @@ def test_entries_with_the_expected_chain_hash_are_accepted(patient):
     assert (patient.disk.batches, patient.disk.damaged) == (LOG, {})
 
 
-def test_entries_that_arrive_in_different_batches_are_accepted(patient):
+def test_log_repair_accepts_entries_with_different_batch_boundaries(patient):
     patient.receive(give(*divided(LOG, 4, 1, 2, 1, 4)[1:4]))
     patient.sync()
     assert patient.repair.done
@@ -134,7 +134,7 @@ def test_uncommitted_entries_with_a_different_chain_hash_are_not_accepted(patien
     assert patient.disk.batches == LOG
 
 
-def test_committed_entries_of_a_peer_replace_ours_and_all_later_ones(patient):
+def test_log_repair_replaces_a_conflicting_suffix_with_a_peers_committed_entries(patient):
     """Entries that followed uncommitted ones were not committed either."""
     patient.receive(give(OTHER, commit=8))
     patient.sync()
@@ -143,7 +143,7 @@ def test_committed_entries_of_a_peer_replace_ours_and_all_later_ones(patient):
 
 
 @pytest.mark.parametrize(("given", "is_newer"), [(OTHER, True), (MIDDLE, False)], ids=["replaced", "repaired"])
-def test_replaced_log_does_not_look_like_an_older_copy(given, is_newer):
+def test_log_shortened_by_a_repair_is_not_mistaken_for_a_rolled_back_disk(given, is_newer):
     """D6: the others remember that this server has acknowledged 12 entries in epoch 1."""
     disk, promised = damaged(LOG, 5), epoch(1)
     disk.meta["promised"] = tuple(promised)
@@ -155,7 +155,7 @@ def test_replaced_log_does_not_look_like_an_older_copy(given, is_newer):
     assert after == given.epoch, "it can still follow the coordinator that wrote the entries"
 
 
-def test_shortened_log_gets_a_newer_promise_even_if_its_epoch_was_promised_already():
+def test_repair_that_shortens_the_log_always_raises_the_promised_epoch():
     disk = damaged(LOG, 5)
     disk.meta["promised"] = tuple(OTHER.epoch)
     patient = Patient(disk)
@@ -240,7 +240,7 @@ def test_committed_part_of_a_repair_is_stored_as_soon_as_it_arrives():
     assert patient.disk.batches == [FIRST, one, two, END]
 
 
-def test_repair_writes_its_parts_together_if_only_the_last_chain_hash_is_known(patient):
+def test_log_repair_buffers_chunks_until_the_final_hash_can_be_verified(patient):
     one, two = divided(LOG, 4, 2, 2, 4)[1:3]
     patient.receive(give(one))
     assert patient.unsynced == []
@@ -250,14 +250,14 @@ def test_repair_writes_its_parts_together_if_only_the_last_chain_hash_is_known(p
     assert patient.disk.batches == [FIRST, one, two, END]
 
 
-def test_repair_requests_all_parts_again_if_the_last_chain_hash_is_wrong(patient):
+def test_log_repair_refetches_all_chunks_if_the_final_hash_is_wrong(patient):
     one, two = divided([FIRST, OTHER], 4, 2, 2)[1:]
     patient.receive(give(one), give(two))
     assert patient.unsynced == []
     assert patient.asked()[-1] == ("a", 5, 8)
 
 
-def test_wrong_part_of_a_repair_does_not_block_the_correct_part(patient):
+def test_log_repair_completes_after_first_receiving_a_wrong_chunk(patient):
     """The wrong part came from an uncommitted suffix."""
     wrong = divided([FIRST, OTHER], 4, 2, 2)[1]
     one, two = divided(LOG, 4, 2, 2, 4)[1:3]
@@ -314,7 +314,7 @@ def test_second_answer_to_a_repair_request_is_ignored(patient):
     assert patient.disk.batches == LOG
 
 
-def test_entries_that_arrive_during_a_write_are_requested_again():
+def test_repair_entries_received_during_a_disk_write_are_requested_again():
     patient = Patient(damaged(LOG, 5, 9))
     patient.receive(give(MIDDLE))
     patient.receive(give(END))
@@ -334,7 +334,7 @@ def test_entries_that_arrive_during_a_write_are_requested_again():
     ],
     ids=lambda message: type(message).__name__,
 )
-def test_damaged_server_neither_votes_nor_copies_nor_sends_entries(patient, message):
+def test_server_with_a_damaged_log_ignores_election_and_replication_messages(patient, message):
     """D5: a damaged server answers nothing and writes nothing."""
     patient.letters.clear()
     patient.receive(from_peer("a", message))

@@ -138,7 +138,7 @@ def test_repair_of_a_diverged_log_keeps_every_committed_entry(data):
 
 @settings(max_examples=50)
 @given(st.data())
-def test_damaged_tail_is_kept_if_the_peers_are_merely_behind(data):
+def test_log_repair_keeps_a_damaged_tail_that_lagging_peers_do_not_have(data):
     """We may have acknowledged the tail, and a server that is down may have committed it."""
     log = data.draw(logs(), label="log")
     commit = data.draw(st.integers(0, log[-1].last - 1), label="end of the peers' logs")

@@ -52,14 +52,14 @@ def wiped():
         ((ADDED, REPLACED), 2, "follower"),
     ],
 )
-def test_server_with_a_new_disk_is_a_follower_only_when_both_changes_are_committed(wiped, configs, commit, role):
+def test_wiped_server_stays_a_learner_until_both_membership_changes_are_committed(wiped, configs, commit, role):
     copy_log(wiped, *configs, commit=commit)
     assert (status(wiped)["role"], sorted(status(wiped)["voters"])) == (role, list(VOTERS))
     announcement = ServerMessages("a", [5601]).on_status(status(wiped), 0.0)[0]
     assert ("is one of 3 voters" if role == "follower" else "does not vote yet") in announcement
 
 
-def test_surviving_server_blames_two_wiped_disks_and_not_the_firewall():
+def test_no_quorum_warning_names_two_wiped_servers_instead_of_suggesting_a_firewall():
     survivor = Server("b", VOTERS, rank=2)
     copy_log(survivor, ADDED, commit=0)
     survivor.wait(5.0)
@@ -69,7 +69,7 @@ def test_surviving_server_blames_two_wiped_disks_and_not_the_firewall():
     assert "firewall" not in complaint(survivor)
 
 
-def test_newcomer_with_a_voters_name_is_forgotten_when_the_coordinator_is_heard_again():
+def test_followers_list_of_lost_disks_is_cleared_once_it_hears_from_a_coordinator():
     follower = Server("b", VOTERS, rank=2)
     join(follower, "a2", "a")
     assert status(follower)["lost_disks"] == ["a"]
@@ -77,6 +77,6 @@ def test_newcomer_with_a_voters_name_is_forgotten_when_the_coordinator_is_heard_
     assert "lost_disks" not in status(follower)
 
 
-def test_wiped_server_without_a_coordinator_does_not_blame_the_firewall(wiped):
+def test_wiped_server_without_a_coordinator_reports_that_it_lost_its_data(wiped):
     wiped.wait(5.0)
     assert "came back without its data" in complaint(wiped)

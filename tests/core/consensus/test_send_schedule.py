@@ -61,7 +61,7 @@ def test_append_is_sent_before_the_coordinators_own_write_finishes(b):
     assert [to for to, message in b.take_sent(Append) if message.batches] == ["a", "c"]
 
 
-def test_coordinator_under_load_sends_entries_immediately_only_to_a_majority(b):
+def test_coordinator_under_load_sends_eagerly_to_a_majority_and_batches_for_the_rest(b):
     """A7: the third server gets them a moment later, many together."""
     b.receive(ack("a", 2))
     b.take_sent(Append)
@@ -101,7 +101,7 @@ def test_append_is_repeated_from_the_index_given_in_its_rejection(b):
     assert message.batches[-1].last == 2
 
 
-def test_later_rejection_with_a_higher_hint_does_not_restart_the_search_for_a_common_entry(b):
+def test_append_rejection_with_a_higher_hint_does_not_undo_log_backtracking(b):
     b.receive(ack("a", 2))
     for hint in (0, 1):
         b.receive(from_peer("c", AppendRejected(epoch=epoch(1, "b"), hint=hint, seq=10**6)))

@@ -201,7 +201,7 @@ def unverified():
     return server
 
 
-def test_agreed_state_hash_permanently_verifies_a_snapshot(unverified):
+def test_installed_snapshot_is_marked_verified_once_it_matches_the_agreed_state_hash(unverified):
     unverified.receive(append(prev=log_to(AT).position, mark=own_mark(unverified)))
     unverified.wait(DEFAULTS.flush_after)
     assert unverified.disk.meta["is_copy"] == (0,)

@@ -76,7 +76,7 @@ def test_pause_between_appends_of_the_same_entries_doubles_up_to_a_limit(a):
     assert pauses == pytest.approx([0.2, 0.4, 0.8, 0.8], abs=0.02)
 
 
-def test_appends_grow_while_they_are_stored_quickly_and_shrink_when_one_is_stuck(a):
+def test_stream_batch_size_grows_while_appends_are_fast_and_shrinks_after_a_stall(a):
     def kilobytes():
         return sum(len(batch.body) for batch in appended(a).batches) // 1000
 
@@ -93,7 +93,7 @@ def test_appends_grow_while_they_are_stored_quickly_and_shrink_when_one_is_stuck
     assert [*sizes, kilobytes()] == [12, 20, 36, 68, 12, 12]  # each limit, and the message that reaches it
 
 
-def test_first_entry_of_a_coordinator_follows_the_last_entries_of_its_predecessor(a):
+def test_new_coordinator_reappends_its_noop_after_its_predecessors_late_stream_entries(a):
     late = make_batch(1, epoch(0, "b"), [entry(login(1), 7)], 0)
     read(a, 1, late)
     assert a.plays(Role.ESTABLISHING)
@@ -120,7 +120,7 @@ def test_coordinator_steps_down_if_the_stream_does_not_store_its_entries(a):
     assert a.plays(Role.FOLLOWER)
 
 
-def test_coordinator_does_not_treat_the_stream_as_lost_after_its_own_pause(a):
+def test_coordinator_resuming_from_a_pause_does_not_step_down_for_a_stream_timeout(a):
     establish(a)
     a.ask(request("login", user="ana"))
     a.turn(STREAM_TIMEOUT + 1)
@@ -143,7 +143,7 @@ def test_stream_message_that_does_not_continue_the_log_halts_the_server(a, first
     assert "stream" in a.halted
 
 
-def test_new_coordinator_appends_nothing_until_it_has_read_as_far_as_its_voters():
+def test_new_coordinator_reads_all_committed_stream_entries_before_appending():
     server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
     become_candidate(server, "b", "c", rank=1)
     server.receive(msgspec.structs.replace(promise(server, "b"), commit=1))
@@ -154,7 +154,7 @@ def test_new_coordinator_appends_nothing_until_it_has_read_as_far_as_its_voters(
     assert appended(server).after == 1
 
 
-def test_stalled_stream_is_not_blamed_on_the_majority(a):
+def test_coordinator_reports_a_stalled_stream_as_its_reason_for_stepping_down(a):
     establish(a)
     a.ask(request("login", user="ana"))
     a.wait(STREAM_TIMEOUT + 0.1)
@@ -184,7 +184,7 @@ def test_coordinator_steps_down_at_the_next_write_if_nats_is_not_responding(a):
     assert a.plays(Role.FOLLOWER)
 
 
-def test_lower_ranks_do_not_wait_for_a_server_that_cannot_read_the_stream():
+def test_server_that_cannot_read_the_stream_declares_itself_ineligible_in_a_pre_vote():
     server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
     for trouble in (None, Sentence("stream_login")):
         server.node.on_stream_trouble(trouble, server.time.now)
@@ -221,7 +221,7 @@ def test_stream_message_without_entries_halts_the_server(a):
 
 
 @pytest.mark.parametrize("problem", sorted(stream.FATAL_PROBLEMS))
-def test_server_that_can_never_follow_the_stream_again_halts(a, problem):
+def test_server_halts_on_an_unrecoverable_stream_error(a, problem):
     a.node.on_stream_trouble(Sentence(problem), a.time.now)
     a.turn()
     assert a.halted

@@ -29,14 +29,14 @@ def test_timeout_grows_with_late_answers_and_shrinks_when_they_stop():
 
 
 @pytest.mark.parametrize(("now", "factor"), [(OVERDUE_MAX, 4), (OVERDUE_MAX + MOMENT, 1)], ids=["stall", "outage"])
-def test_answers_delayed_together_are_measured_by_the_first(now, factor):
+def test_timeout_backoff_for_a_burst_of_late_replies_is_based_on_the_first(now, factor):
     timeouts = TimeoutBackoff()
     for expired_at in (0.0, 1.0, 2.0):
         timeouts.on_late_reply(expired_at, now)
     assert timeouts.factor(now) == factor
 
 
-def test_candidate_with_a_late_promise_waits_longer_next_time(b):
+def test_candidate_extends_its_next_timeout_after_receiving_a_late_promise(b):
     given_up = become_candidate(b, "a")
     b.wait(TIMEOUT + MOMENT)
     assert b.plays(Role.FOLLOWER)

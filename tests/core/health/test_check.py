@@ -45,7 +45,7 @@ def test_only_a_direct_reply_proves_that_server_ports_are_reachable(target, is_r
     assert check.observations().reaches_server_ports == is_reached
 
 
-def test_slow_confirmation_still_counts_as_a_working_chat():
+def test_health_check_reports_writes_as_working_despite_a_slow_linearizable_read():
     check, now, waiting = ClusterCheck(0.0, None, Memory()), 0.0, []
     check.has_proxy = True
     status = {"name": "s3", "role": "coordinator", "coordinator": "s3", "epoch": 1, "quorum": True, "voters": VOTERS}

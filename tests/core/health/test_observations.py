@@ -13,32 +13,32 @@ KEYS = ("name", "role", "epoch", "last", "voters", "learners", "quorum", "no_quo
 
 
 @pytest.mark.parametrize("value", [None, 1.5, b"x", {"a": 1}, [None], [[1, 2]]])
-def test_field_with_the_wrong_type_is_unknown(value):
+def test_status_field_of_the_wrong_type_is_treated_as_unknown(value):
     assert read_status(dict.fromkeys(KEYS, value)) == ServerStatus()
 
 
-def test_voter_has_no_progress_value_until_it_acknowledges_the_new_coordinator():
+def test_voters_replication_progress_is_unknown_until_it_acknowledges_the_new_coordinator():
     status = read_status({"last": 300, "copies": [["s1", 300, 2.0], ["s2", 1, 0.1]]})
     assert status.copies == {"s1": Copy(None, 2.0), "s2": Copy(1, 0.1)}
 
 
-def test_voter_with_two_disks_has_no_progress_value():
+def test_replication_progress_is_unknown_for_a_voter_listed_with_two_replicas():
     assert read_status({"last": 9, "copies": [["s1", 0, 2.0], ["s1", 0, 0.1]]}).copies == {"s1": Copy(None, 0.1)}
 
 
-def test_unconfirmed_coordinator_is_not_reported():
+def test_health_check_reports_no_coordinator_unless_leadership_was_confirmed():
     state = assess(msgspec.structs.replace(observed(), confirmation=None))
     assert (state.service, state.coordinator, state.has_fault) == ("unknown", "", True)
 
 
 @pytest.mark.parametrize(("delay", "state"), [(1.0, "killed"), (-1.0, "alive")])
-def test_newer_of_supervisor_report_and_reply_wins(delay, state):
+def test_server_health_uses_the_newer_of_the_supervisor_report_and_the_status_reply(delay, state):
     observations = observed()
     processes = Processes(observations.began_at + delay, {"s1": "killed"})
     assert assess(observations, processes).voters["s1"].state == state
 
 
-def test_broker_only_prompt_detects_a_live_voter_missing_from_the_reference():
+def test_health_check_through_the_broker_detects_a_voter_cut_off_from_the_reference():
     full = observed()
     observations = msgspec.structs.replace(
         full, statuses={"s3": full.statuses["s3"]}, reaches_server_ports=False, listed=("s2", "s3")
@@ -52,7 +52,7 @@ def test_advice_for_paused_servers_is_to_resume_them():
     assert view_of(assess(observations, processes), FaultsInForce((), ())).problem.endswith("/resume s1,s3.")
 
 
-def test_voter_without_a_coordinator_is_not_alive_while_others_confirm_slowly():
+def test_voter_without_a_coordinator_has_unknown_health_until_leadership_is_confirmed():
     state = assess(msgspec.structs.replace(observed(cut_off=["s1"]), confirmation=None))
     assert [voter.state for voter in state.voters.values()] == ["unknown", "alive", "alive"]
 
@@ -67,7 +67,7 @@ def test_voter_that_exited_after_replying_is_not_reported_as_cut_off():
     )
 
 
-def test_coordinator_reports_a_proxy_cut_while_the_reference_and_voter_are_silent():
+def test_health_check_learns_from_the_coordinator_that_a_voter_cannot_reach_the_proxy():
     seen = observed(without_proxy=["s1"])
     state = assess(msgspec.structs.replace(seen, statuses={"s3": seen.statuses["s3"]}, listed=None))
     assert (state.cut_from_proxy, state.silent_roles) == (("s1",), ("reference",))

@@ -114,7 +114,7 @@ def slow(seconds, **causes):
         ),
     ],
 )
-def test_condition_and_verdict_agree_with_the_exit_status(seen, report, condition, verdict):
+def test_status_verdict_and_problem_list_match_the_cluster_condition(seen, report, condition, verdict):
     state = state_of(seen, **report)
     assert state.condition == condition
     assert verdict in status_of(state).verdict
@@ -150,7 +150,7 @@ def test_majority_lost_to_a_blank_disk_is_not_blamed_on_the_network():
 
 
 @pytest.mark.parametrize("reason", ["older_copy", "older_life"])
-def test_outdated_copies_suggest_recovery_only_if_the_rest_lack_a_majority(reason):
+def test_status_suggests_recovery_for_stale_servers_only_if_the_others_lack_a_majority(reason):
     def verdict(seen, *names):
         halted = {
             name: Halted(role="server", name=name, reason=reason, fields={"epoch": 2, "count": 9}) for name in names
@@ -165,23 +165,23 @@ def test_outdated_copies_suggest_recovery_only_if_the_rest_lack_a_majority(reaso
     assert "coreto recover" not in working
 
 
-def test_stopped_learner_keeps_the_spelling_of_its_name():
+def test_status_message_does_not_capitalize_a_halted_learners_name():
     stops = {"lab-04": Halted(role="server", name="lab-04", reason="the disk is full")}
     assert remarks_on(state_of(observed(), stops=stops)) == "lab-04 has halted: the disk is full."
 
 
-def test_simultaneous_report_replaces_a_check_only_if_its_position_is_later():
+def test_supervisor_report_with_the_same_timestamp_as_a_health_check_is_ordered_by_position():
     seen = replace(observed(), position=2)
     states = [assess(seen, Processes(seen.began_at, {"s1": "killed"}, position)).state_of("s1") for position in (1, 3)]
     assert states == ["alive", "killed"]
 
 
-def test_learner_does_not_bridge_a_partition():
+def test_partition_sides_are_not_merged_through_a_learner():
     links = Links([("s1", "s2"), ("s1", "s3"), ("s5", "s1"), ("s5", "s2"), ("s5", "s3")])
     assert links.sides(VOTERS, ["s4", "s5"]) == [["s2", "s3", "s4"], ["s1"], ["s5"]]
 
 
-def test_voters_on_both_sides_of_a_cut_count_for_the_candidate_between_them():
+def test_election_is_possible_if_one_voter_reaches_both_sides_of_a_cut_link():
     four = ("s1", "s2", "s3", "s4")
     seen = observed(has_coordinator=False)
     statuses = {name: replace(one, status=replace(one.status, voters=four)) for name, one in seen.statuses.items()}
@@ -189,7 +189,7 @@ def test_voters_on_both_sides_of_a_cut_count_for_the_candidate_between_them():
     assert (state.service, state.contact_count) == ("electing", 3)
 
 
-def test_cut_between_followers_lowers_the_failure_margin():
+def test_cut_links_between_followers_can_lower_the_number_of_tolerated_failures():
     assert [Links(cuts).spare_count(FIVE, 3) for cuts in ([], [("s1", "s2")], [("s1", "s2"), ("s1", "s3")])] == [
         2,
         2,
@@ -197,6 +197,6 @@ def test_cut_between_followers_lowers_the_failure_margin():
     ]
 
 
-def test_slow_disk_server_state_does_not_depend_on_check_timing():
+def test_server_with_a_very_slow_disk_is_consistently_reported_as_unresponsive():
     checks = observed(cut_off=["s1"]), observed(["s2", "s3"])
     assert {state_of(seen, disk_delays={"s1": 3.0}).state_of("s1") for seen in checks} == {"unresponsive"}

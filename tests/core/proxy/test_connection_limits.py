@@ -38,7 +38,7 @@ def test_total_number_of_connections_is_limited(limits):
     assert not limits.add(9, "h9")
 
 
-def test_closed_connection_makes_room_for_another(limits):
+def test_closing_a_connection_frees_a_slot_under_the_connection_limit(limits):
     for number in (1, 2):
         limits.add(number, "a")
     limits.remove(1)
@@ -59,7 +59,7 @@ def test_connection_with_a_reused_file_descriptor_counts_as_new(limits):
     assert len(limits) == 1
 
 
-def test_topics_of_one_connection_are_limited(audience, listeners):
+def test_number_of_subscriptions_per_connection_is_limited(audience, listeners):
     listeners.add(1, "a")
     assert all(audience.subscribe(1, b"%d" % number) for number in range(EACH))
     assert not audience.subscribe(1, b"one more")
@@ -121,7 +121,7 @@ def test_no_connection_is_closed_while_the_proxy_has_messages_left_to_read(sendi
         assert sending.measure({1: total}, all_read=False) == []
 
 
-def test_connection_stays_open_if_it_sends_no_more_data(sending):
+def test_proxy_does_not_close_a_connection_whose_byte_count_stopped_growing(sending):
     for _ in range(10):
         assert sending.measure({1: 9 * MANY, 2: 9 * MANY}, all_read=True) == []
 

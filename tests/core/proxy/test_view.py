@@ -61,7 +61,7 @@ def test_json_view_sends_the_topic_and_a_flat_json_object():
     assert json.loads(frames[1]) == {"service": "publish", **core, "seq": 1, "index": 7, "id": "7"}
 
 
-def test_json_view_has_two_fields_for_the_sender_and_two_for_the_receiver():
+def test_json_view_gives_sender_and_receiver_as_both_src_dst_and_from_to():
     (frames,) = reshaped(write_publication(DIRECT), "json")
     fields = json.loads(frames[1])
     assert (frames[0], fields["service"], fields["src"], fields["from"]) == (b"bia", "message", "ana", "ana")
@@ -86,7 +86,7 @@ def test_announcement_of_a_coordinator_is_written_to_the_journal():
 
 @pytest.mark.parametrize("newline", ["\n", "\r", "\r\n", "\x0b", "\x0c", "\x1c", "\x85", "\u2028", "\u2029", "\x00"])
 @pytest.mark.parametrize("place", ["message", "user", "topic"])
-def test_message_cannot_forge_a_second_line(newline, place):
+def test_newline_in_a_message_cannot_forge_a_second_line_in_the_text_view(newline, place):
     forged = f"oi{newline}geral bia: mentira"
     fields = {"message": "oi", "user": "ana", "topic": "geral", place: forged}
     item = msgspec.structs.replace(CHANNEL, **fields)
@@ -96,14 +96,14 @@ def test_message_cannot_forge_a_second_line(newline, place):
     assert newline not in line
 
 
-def test_printable_characters_stay_unchanged():
+def test_text_view_leaves_printable_characters_unchanged():
     text = "C:\\novo\tação 👩‍🚒 שלום"
     (frames,) = reshaped(write_publication(msgspec.structs.replace(CHANNEL, message=text)))
     assert frames[0].decode() == f"geral ana: {text} [12:00:00] (clock=9)"
 
 
 @given(st.text())
-def test_every_message_is_one_line(message):
+def test_text_view_renders_any_message_as_a_single_line(message):
     raw = msgpack.packb({"user": "ana", "message": message}, unicode_errors="surrogatepass")
     for frames in reshaped((b"geral", raw)):
         assert len(frames[0].decode().splitlines()) == 1
@@ -212,7 +212,7 @@ def test_text_view_passes_on_text_published_by_an_external_program(frames, heard
 
 
 @given(st.lists(st.binary(max_size=50), max_size=3), st.sampled_from(["text", "json"]))
-def test_arbitrary_frames_do_not_raise_an_exception(frames, shape):
+def test_text_and_json_views_do_not_crash_on_arbitrary_frames(frames, shape):
     reshaped(frames, shape)
 
 

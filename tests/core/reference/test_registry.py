@@ -201,7 +201,7 @@ def test_unchanged_heartbeat_writes_nothing_to_disk(reference):
     assert reference.effects == ["ReplyTo"]
 
 
-def test_program_without_the_key_cannot_exhaust_the_lamport_clock(reference):
+def test_unauthenticated_request_cannot_max_out_the_references_lamport_clock(reference):
     answer = reference.ask_raw(write_request("rank", {"user": "evil", "replica": "r"}, CLOCK_MAX, 0.0), NOW, EXTERNAL)
     assert answer[1]["clock"] < CLOCK_AHEAD_MAX
 
@@ -241,7 +241,7 @@ def test_new_server_is_refused_if_the_list_is_full_of_live_servers(full):
     assert full.ask("rank", user="s7")["rank"] == 7
 
 
-def test_server_with_the_oldest_heartbeat_is_removed_for_a_newcomer(full):
+def test_full_registry_evicts_the_server_with_the_oldest_heartbeat(full):
     for number in range(2, SERVERS_MAX + 1):
         full.ask("heartbeat", NOW + 1, user=f"s{number}")
     assert full.ask("rank", LATER, user="one more")["rank"] == SERVERS_MAX + 1
@@ -397,7 +397,7 @@ def test_stopped_server_is_not_listed_until_its_next_heartbeat():
     assert [row["name"] for row in reference.ask("list")["list"]] == ["a", "b"]
 
 
-def test_clients_are_sent_only_to_servers_of_the_cluster(reference):
+def test_failover_server_list_for_clients_contains_only_cluster_members(reference):
     reference.ask("heartbeat", user="s1", address="tcp://10.0.0.1:5601", replica="r1", cluster="ours", coordinator=True)
     reference.ask("heartbeat", user="theirs", address="tcp://10.0.0.2:5601")
     reference.ask_outside("heartbeat", user="forged", address="tcp://10.0.0.3:5601", replica="r3")

@@ -52,7 +52,7 @@ def test_busy_follower_acknowledges_immediately_and_applies_later(busy):
     assert node.chat.applied == node.replica.commit_index
 
 
-def test_busy_follower_applies_at_once_for_a_read(busy):
+def test_busy_follower_applies_pending_entries_immediately_to_serve_a_read(busy):
     busy.work(-1, request("users"), min_index=busy.node.replica.commit_index)
     assert [(answer.code, answer.data["index"]) for answer in busy.answers()] == [
         ("ok", busy.node.replica.commit_index)
@@ -81,7 +81,7 @@ def test_follower_under_light_load_applies_at_once():
         assert server.node.chat.applied == server.node.replica.commit_index
 
 
-def test_answers_to_many_writes_leave_before_their_publications():
+def test_coordinator_sends_write_replies_before_publishing_the_messages():
     server = Server("c", VOTERS)
     establish(server, "a", "b")
     server.from_broker(RegisterSession(nonce="broker"))
@@ -127,7 +127,7 @@ def test_idle_follower_suspects_a_silent_coordinator_in_time(idle):
     assert idle.time.now == pytest.approx(heard + patience)
 
 
-def test_coordinator_with_a_cached_quorum_steps_down_in_time():
+def test_coordinator_steps_down_one_quorum_timeout_after_the_last_ack():
     server = Server("c", VOTERS)
     establish(server, "a", "b")
     server.wait(DEFAULTS.quorum_timeout / 2)
@@ -160,7 +160,7 @@ def test_idle_follower_applies_an_entry_as_soon_as_a_heartbeat_commits_it(idle, 
 
 
 @pytest.mark.parametrize("extra_heartbeats", range(10))
-def test_idle_coordinator_steps_down_in_time(extra_heartbeats):
+def test_idle_coordinator_steps_down_after_the_quorum_timeout_without_acks(extra_heartbeats):
     server = Server("c", VOTERS)
     establish(server, "a", "b")
     for _ in range(round(2 * DEFAULTS.idle_after / DEFAULTS.heartbeat) + extra_heartbeats):
@@ -172,7 +172,7 @@ def test_idle_coordinator_steps_down_in_time(extra_heartbeats):
     assert server.plays(Role.FOLLOWER)
 
 
-def test_idle_coordinator_skips_its_timers_at_most_heartbeats():
+def test_idle_coordinator_skips_timer_processing_on_most_heartbeats():
     server = Server("c", VOTERS)
     establish(server, "a", "b")
 

@@ -5,7 +5,7 @@ import pytest
 from coreto.core.server.delays import OwnDelays, RoundTrips
 
 
-def test_one_stall_among_many_quick_syncs_counts_until_it_leaves_the_window():
+def test_single_slow_fsync_raises_the_disk_delay_estimate_only_temporarily():
     delays = OwnDelays(sleep_max=0.12)
     delays.end_round(0.0)
     for seconds in [0.001] * 999 + [1.0]:
@@ -40,7 +40,7 @@ def test_link_delay_is_the_mean_response_time(answers, mean):
     assert probed(answers).mean_seconds(len(answers) / 2) == pytest.approx(mean)
 
 
-def test_duplicate_answer_does_not_revive_a_link():
+def test_duplicate_probe_reply_does_not_mark_a_link_as_responsive_again():
     link = probed([0.0])
     link.on_reply(0.0, 9.0)
     assert not link.is_answering(9.0)

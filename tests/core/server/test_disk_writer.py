@@ -62,7 +62,7 @@ def desk():
     return Desk()
 
 
-def test_small_batch_of_derived_rows_is_not_written_immediately(desk):
+def test_small_batch_of_table_changes_is_not_flushed_immediately(desk):
     desk.apply()
     assert desk.write(0.0) is None
     persist = desk.write(0.5, dirty=True)
@@ -70,7 +70,7 @@ def test_small_batch_of_derived_rows_is_not_written_immediately(desk):
     assert dict(persist.meta) == {"rank": (1,)}, "commit and published may lag"
 
 
-def test_many_derived_rows_are_written_with_the_next_disk_write(desk):
+def test_medium_batch_of_table_changes_is_flushed_with_the_next_disk_write(desk):
     desk.apply(MANY)
     assert desk.write(0.0) is None
     persist = desk.write(0.0, dirty=True)
@@ -83,7 +83,7 @@ def test_many_derived_rows_are_written_with_the_next_disk_write(desk):
     }
 
 
-def test_large_number_of_derived_rows_is_written_to_disk_immediately(desk):
+def test_large_batch_of_table_changes_forces_an_immediate_flush(desk):
     desk.apply(MANY * FORCED_FLUSH_FACTOR)
     assert len(desk.write(0.0).tables) == MANY * FORCED_FLUSH_FACTOR + CHECKSUM
 
@@ -110,7 +110,7 @@ def test_wait_before_writing_derived_rows_restarts_after_each_write(desk):
     assert desk.write(LONGEST * 2) is not None
 
 
-def test_entries_from_a_stream_are_written_to_disk_earlier_if_a_message_waits_for_them():
+def test_stream_entries_are_flushed_early_if_an_outgoing_ack_waits_for_them():
     desk = Desk(is_streamed=True)
     assert desk.write(0.0, dirty=True) is None
     assert desk.writer.deadline() == LONGEST

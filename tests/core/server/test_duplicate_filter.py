@@ -37,7 +37,7 @@ def test_message_number_below_all_remembered_ones_is_rejected():
     assert once.record_if_new("a", NUMBERS_MAX + 3)
 
 
-def test_least_recently_active_sender_is_removed_first():
+def test_duplicate_filter_evicts_the_least_recently_active_sender():
     once = DuplicateFilter()
     assert once.record_if_new("often", 1)
     for number in range(SENDERS_MAX):

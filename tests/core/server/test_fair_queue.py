@@ -8,7 +8,7 @@ from coreto.core.server.fair_queue import FairQueue
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_random_operations_take_each_senders_oldest_or_newest_item(seed):
+def test_fair_queue_pops_a_senders_oldest_item_and_evicts_its_newest(seed):
     chance, queue, paths = random.Random(seed), FairQueue(), {}
     for number in range(500):
         action = chance.choice(["add"] * 3 + ["pop", "evict", "remove"]) if paths else "add"

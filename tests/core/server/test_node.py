@@ -216,7 +216,7 @@ def test_a_server_of_a_different_cluster_is_reported_once():
     assert refused(server) == [("r-z", "other")]
 
 
-def test_number_of_reported_clusters_is_limited():
+def test_server_reports_a_bounded_number_of_foreign_clusters():
     server = Server("b", VOTERS)
     for number in range(CLUSTERS_MAX + 5):
         server.receive(stranger(f"other{number}"))
@@ -224,7 +224,7 @@ def test_number_of_reported_clusters_is_limited():
 
 
 @pytest.mark.parametrize("teller", ["broker", "reference"])
-def test_server_stops_if_a_different_cluster_is_served(teller):
+def test_server_halts_if_the_broker_or_reference_belongs_to_another_cluster(teller):
     """M7."""
     server = Server("b", VOTERS)
     if teller == "broker":

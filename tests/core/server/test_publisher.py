@@ -181,7 +181,7 @@ def test_new_coordinator_publishes_messages_of_a_renamed_channel_under_its_new_n
     assert texts(server) == [("praça", 1, "1"), ("praça", 2, "2")]
 
 
-def test_topic_that_is_hidden_in_the_same_commit_is_not_published():
+def test_channel_topic_is_not_published_if_its_author_is_hidden_in_the_same_commit():
     chat_server = ChatServer()
     chat_server.slow_disk = True
     for user in ("ana", "bia"):
@@ -191,7 +191,7 @@ def test_topic_that_is_hidden_in_the_same_commit_is_not_published():
     assert [item.user for item in messages(chat_server)] == ["ana"]
 
 
-def test_erased_message_is_published_as_a_note():
+def test_erased_message_is_published_with_placeholder_text():
     server = follower(0, 4, 4, then=[Command("publish", RequestKey(2, 3, 1), "", "ana", "geral", f"{ERASED}5")])
     take_over(server)
     ((_topic, _seq, text),) = texts(server)

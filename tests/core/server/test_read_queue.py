@@ -46,7 +46,7 @@ def served(server, turns=0):
     return [sender for sender, data in replies(server, turns) if "code" not in data]
 
 
-def test_write_overtakes_a_hundred_reads_and_all_are_answered(chat_server):
+def test_write_is_served_ahead_of_a_hundred_queued_reads_without_dropping_any(chat_server):
     send(chat_server, *[("reader", HISTORY)] * 100, ("writer", PUBLISH))
     assert sorted(served(chat_server)) == ["reader", "writer"]
     assert chat_server.node.deadline() <= chat_server.time.now
@@ -54,7 +54,7 @@ def test_write_overtakes_a_hundred_reads_and_all_are_answered(chat_server):
     assert chat_server.node.deadline() > chat_server.time.now
 
 
-def test_each_turn_of_a_write_flood_answers_a_read(chat_server):
+def test_flood_of_writes_does_not_starve_reads(chat_server):
     send(chat_server, *[("reader", HISTORY)] * 6)
     for _ in range(5):
         chat_server.time.now += 0.005
@@ -71,7 +71,7 @@ def test_each_turn_of_a_write_flood_answers_a_read(chat_server):
     ],
     ids=["one connection", "one computer", "one service"],
 )
-def test_flood_neither_delays_nor_displaces_another_reader(chat_server, monkeypatch, flood, modest):
+def test_flood_of_reads_from_one_sender_does_not_starve_another_reader(chat_server, monkeypatch, flood, modest):
     monkeypatch.setattr(read_queue, "READS_MAX", 20)
     send(chat_server, *[(sender, HISTORY) for sender in flood], modest)
     assert [data.get("code") for _sender, data in replies(chat_server)].count("overloaded") == 31
@@ -121,7 +121,7 @@ def test_queued_read_is_refused_if_the_name_becomes_protected(chat_server):
     assert reply["rule"] == "name_protected"
 
 
-def test_reads_wait_a_limited_time_for_a_busy_role_in_the_same_process(chat_server):
+def test_reads_are_deferred_only_briefly_under_cpu_contention(chat_server):
     chat_server.node.requests.read_queue.is_cpu_contended = True
     send(chat_server, ("reader", HISTORY))
     assert served(chat_server, turns=3) == []
@@ -129,7 +129,7 @@ def test_reads_wait_a_limited_time_for_a_busy_role_in_the_same_process(chat_serv
     assert served(chat_server) == ["reader"]
 
 
-def test_linearizable_reads_share_a_confirmation_only_within_one_turn():
+def test_linearizable_read_cannot_reuse_a_quorum_check_started_before_it_arrived():
     server = Server("b", ("a", "b", "c"))
     establish(server, "a")
     server.letters.clear()

@@ -61,7 +61,7 @@ def test_follower_forwards_a_request_with_its_remaining_time(follower):
 
 
 @pytest.mark.parametrize("code", ["ok", "refused", "bad_request"])
-def test_final_result_is_returned_to_the_client(follower, code):
+def test_follower_relays_the_coordinators_final_result_to_the_client(follower, code):
     follower.work(5, LOGIN, key(1))
     ((_, number, _),) = forwarded(follower)
     follower.receive(result("c", number, code, 9))
@@ -109,7 +109,7 @@ def test_outcome_of_a_write_is_unknown_if_a_forwarded_copy_was_never_answered(fo
     assert codes(follower) == [(1, "unknown")]
 
 
-def test_write_without_a_broker_key_is_forwarded_only_once(follower):
+def test_write_without_a_deduplication_key_is_forwarded_only_once(follower):
     """Without a key a second copy could take effect twice."""
     follower.ask(LOGIN)
     assert [to for to, _, _ in forwarded(follower)] == ["c"]
@@ -146,7 +146,7 @@ def test_request_forwarded_to_an_earlier_run_of_the_coordinator_is_ignored(b):
     assert (b.node.log.last, b.take_sent(ForwardReply)) == (last, [])
 
 
-def test_repeated_result_is_ignored(follower):
+def test_duplicate_result_of_a_forwarded_write_is_ignored(follower):
     follower.work(1, LOGIN, key(1))
     ((_, number, _),) = forwarded(follower)
     follower.receive(result("c", number, "ok", 9), result("c", number, "ok", 9))
@@ -156,7 +156,7 @@ def test_repeated_result_is_ignored(follower):
     assert follower.take_sent(PreVoteReply) == []
 
 
-def test_write_that_its_only_coordinator_has_refused_fails_definitely(follower):
+def test_forwarded_write_fails_definitely_if_its_only_attempt_was_refused(follower):
     follower.work(1, LOGIN, key(1), left_ms=1000)
     ((_, number, _),) = forwarded(follower)
     follower.receive(result("c", number, "no_coordinator"))

@@ -66,7 +66,7 @@ def test_read_with_a_minimum_log_index_waits_until_that_entry_is_applied(followe
     assert follower.answers() == []
 
 
-def test_follower_forwards_a_read_after_a_message_that_it_has_not_applied():
+def test_follower_forwards_a_history_read_whose_cursor_is_ahead_of_its_state():
     """The client has heard the publication of message 2. It must not get message 1 again."""
     commands = [
         login(1, start=1),
@@ -146,7 +146,7 @@ def test_answer_to_an_older_append_does_not_confirm_a_linearizable_read(b):
 
 
 @pytest.mark.parametrize("is_deposed", [False, True])
-def test_only_a_confirmed_coordinator_refuses_a_write_for_a_closed_class(b, is_deposed):
+def test_coordinator_confirms_its_leadership_before_refusing_a_write_in_a_closed_class(b, is_deposed):
     """Its successor may have opened the class, and stored an earlier attempt of the write."""
     b.ask(request("moderate", action="close"))
     acknowledge(b, "a")

@@ -149,7 +149,7 @@ def test_logged_write_that_runs_out_of_time_has_an_unknown_outcome(b):
     assert codes(b) == [(1, "unknown")]
 
 
-def test_server_creates_the_broker_key_of_a_write_received_on_its_own_port(b):
+def test_server_assigns_deduplication_keys_to_writes_that_bypass_the_broker(b):
     """§7: a server creates the keys for writes that arrive on its own port."""
     b.ask(LOGIN)
     b.ask(LOGIN)
@@ -285,7 +285,7 @@ def test_forwarded_request_that_arrives_twice_is_handled_once(b):
     assert proposed(b) == [key(1)]
 
 
-def test_only_one_write_has_an_unknown_outcome_if_the_broker_key_was_removed(b):
+def test_server_recovers_after_one_unknown_outcome_when_its_write_session_is_evicted(b):
     """Only the keys of the latest brokers are kept."""
 
     def login_reply():
@@ -331,7 +331,7 @@ def test_write_forwarded_to_a_coordinator_that_stops_answering_goes_to_the_next_
     assert forwarded(server) == [("c", key(1))]
 
 
-def test_session_requested_twice_before_its_commit_is_logged_once(b):
+def test_duplicate_broker_registration_before_commit_is_logged_only_once(b):
     last = b.node.log.last.index
     b.from_broker(RegisterSession(nonce="y.1"), RegisterSession(nonce="y.1"))
     assert b.node.log.last.index == last + 1

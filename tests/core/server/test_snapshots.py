@@ -97,7 +97,7 @@ def test_writes_during_a_transfer_are_included_in_the_snapshot():
     pair.finish()
 
 
-def test_large_page_is_sent_in_bounded_parts():
+def test_large_snapshot_page_is_sent_in_size_limited_chunks():
     pair, sizes = Pair(), []
     pair.a.ask(request("change_channel", user="ana", channel="geral", topic="t" * 150))
     pair.alter = lambda message: sizes.append(message) or message
@@ -140,7 +140,7 @@ def test_damaged_snapshot_is_not_installed(damage):
     assert pair.steps == ["begun", "damaged"]
 
 
-def test_lost_part_is_requested_again():
+def test_lost_snapshot_chunk_is_requested_again():
     pair = Pair()
     pair.alter = once(3, lambda part: None)
     pair.finish()
@@ -155,7 +155,7 @@ def test_receiver_falls_back_to_the_log_if_the_sender_restarts():
     assert pair.steps == ["begun", "refused"]
 
 
-def test_crashed_receiver_discards_partial_pages():
+def test_partial_snapshot_is_discarded_when_the_receiver_restarts():
     pair = Pair()
     pair.run_until(lambda: pair.b.node.snapshot.received_bytes > 500)
     assert pair.b.disk._staged
@@ -172,7 +172,7 @@ def test_transfer_from_a_silent_sender_is_abandoned(monkeypatch):
     assert pair.steps == ["begun", "silence"]
 
 
-def test_sender_drops_a_receiver_that_cannot_keep_up(monkeypatch):
+def test_snapshot_transfer_is_aborted_if_the_receiver_cannot_keep_up_with_writes(monkeypatch):
     monkeypatch.setattr(snapshot_sender, "CHANGES_MAX", 10)
     pair = Pair()
     pair.run_until(lambda: pair.b.node.snapshot.received_bytes)
@@ -182,7 +182,7 @@ def test_sender_drops_a_receiver_that_cannot_keep_up(monkeypatch):
     assert pair.steps[:2] == ["begun", "refused"]
 
 
-def test_sender_serves_a_limited_number_of_servers():
+def test_number_of_concurrent_snapshot_transfers_is_limited():
     sender = Pair().a
     names = [f"n{number}" for number in range(snapshot_sender.TRANSFERS_MAX + 1)]
     sender.receive(*(from_peer(name, SnapshotRequest(transfer=(1, 1), number=0)) for name in names))
@@ -195,7 +195,7 @@ def test_sender_serves_a_limited_number_of_servers():
     [b"\xc1", [TableRows("unknown", [])], [TableRows("topics", [(1,)])], [TableRows("topics", [], [(1, 2, 3)])]],
     ids=["no page", "unknown table", "short row", "long key"],
 )
-def test_page_that_does_not_fit_our_tables_is_not_stored(page):
+def test_snapshot_page_with_an_invalid_schema_is_not_stored(page):
     body = page if isinstance(page, bytes) else msgspec.msgpack.encode(page)
     pair = Pair()
     pair.alter = once(0, lambda part: replace(part, body=body, checksum=crc32(body), ends_page=True))
@@ -214,7 +214,7 @@ def test_late_messages_about_a_transfer_that_has_ended_are_ignored():
 
 
 @pytest.mark.parametrize(("transfer", "number"), [((1, 1), 1), ((1, 2), 0)], ids=["earlier transfer", "earlier part"])
-def test_sender_does_not_answer_a_late_request(transfer, number):
+def test_outdated_snapshot_request_gets_no_answer(transfer, number):
     sender = Pair().a
     for part in (0, 1):
         sender.receive(from_peer("b", SnapshotRequest(transfer=(1, 2), number=part)))

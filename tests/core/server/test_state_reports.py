@@ -12,7 +12,7 @@ def reports_of(name, events):
     return [event for event in events if isinstance(event, LogChanged) and event.name == name]
 
 
-def test_entry_is_reported_before_it_is_on_disk_and_without_its_text():
+def test_state_report_shows_a_new_entry_before_it_is_durable_and_omits_its_text():
     events, _ = scripted(
         3, "login ana", "run 0.2", "channel ana geral", "run 0.2", "publish ana geral segredo", "run 1"
     )
@@ -27,7 +27,7 @@ def test_entry_is_reported_before_it_is_on_disk_and_without_its_text():
     assert "segredo" not in repr(events)
 
 
-def test_entries_that_another_coordinator_replaces_are_reported_again():
+def test_state_report_shows_the_new_entries_after_a_log_suffix_is_overwritten():
     cut_off = ["partition s3 | s1 s2", "propose s3 lost", "run 4", "heal", "run 1"]
     first, last = (reports_of("s3", scripted(3, *commands)[0]) for commands in (cut_off[:3], cut_off))
     before, after = ([one.entries for one in reports if one.entries][-1] for reports in (first, last))
@@ -36,7 +36,7 @@ def test_entries_that_another_coordinator_replaces_are_reported_again():
     assert after[-1].epoch == 2
 
 
-def test_busy_server_skips_reports_and_still_reports_the_end_of_its_log():
+def test_busy_server_throttles_state_reports_but_always_reports_its_final_state():
     writes = [command for number in range(150) for command in (f"propose s1 user{number}", "run 0.001")]
     events, stage = scripted(1, *writes, "run 1")
     reports = reports_of("s1", events)
@@ -45,14 +45,14 @@ def test_busy_server_skips_reports_and_still_reports_the_end_of_its_log():
     assert max(len(report.entries) for report in reports) == ENTRIES_MAX
 
 
-def test_change_of_the_voters_is_reported_as_an_entry_without_a_user():
+def test_state_report_shows_a_membership_change_as_a_config_entry():
     events, _ = scripted(3, "remove s1", "run 1")
     entries = [report.entries for report in reports_of("s3", events) if report.entries][-1]
     assert (entries[-1].kind, entries[-1].user) == ("config", "")
 
 
 @pytest.mark.parametrize("delay", [[], ["hold s3 s1"]], ids=["in step", "one follower late"])
-def test_only_a_retry_of_a_successful_write_is_reported_as_a_repeat(delay):
+def test_state_report_marks_a_retry_as_a_duplicate_only_if_the_original_succeeded(delay):
     write = ["publish ana geral oi id same", "run 0.1"]
     attempts = [*write, "channel ana geral", "run 0.1", *write, *write]
     events, _ = scripted(3, "login ana", "run 0.2", *delay, *attempts, "release", "run 1")

@@ -19,20 +19,20 @@ def heartbeats_with_a_step(name):
             yield beat
 
 
-def test_servers_scrub_at_different_heartbeats():
+def test_table_scrubbing_is_staggered_across_servers():
     beats = [beat for name in ("s1", "s2", "s3", "s4", "s5") for beat in heartbeats_with_a_step(name)]
     assert len(set(beats)) == len(beats) >= 45
 
 
 @pytest.mark.parametrize("key", [("ana",), (7,)], ids=["out of order", "of another type"])
-def test_out_of_order_key_counts_as_damage(key):
+def test_table_scrub_treats_an_out_of_order_key_as_corruption(key):
     cursor = TableCursor("channels")
     cursor.advance([(("bia",), (1,))])
     with pytest.raises(WrongTablesError, match="channels"):
         cursor.advance([(key, (1,))])
 
 
-def test_non_numeric_checksum_counts_as_damage():
+def test_non_numeric_table_checksum_is_treated_as_corruption():
     log = Log(rows={"checksums": {("topics",): ("flipped",)}})
     log.login("ana")
     with pytest.raises(WrongTablesError, match="checksums"):

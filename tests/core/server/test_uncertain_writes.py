@@ -4,7 +4,7 @@ from coreto.core.server.uncertain_writes import EXPIRY_SECONDS, UncertainWrites
 from coreto.wire.log import RequestKey
 
 
-def test_key_expires_on_time_although_an_earlier_key_was_added_again():
+def test_refreshing_one_uncertain_write_does_not_delay_the_expiry_of_another():
     repeated, single, latest = (RequestKey(1, seq, 1) for seq in (1, 2, 3))
     writes = UncertainWrites()
     writes.add(repeated, 0.0)

@@ -60,7 +60,7 @@ def test_fault_command_takes_effect_until_it_is_healed(observed, row):
 
 
 @pytest.mark.parametrize("shared_cluster", ["threads"], indirect=True)
-def test_unsupported_targets_are_refused(observed):
+def test_fault_commands_refuse_unsupported_roles_and_links(observed):
     running_roles = observed.attempt("/pause nobody")["error"].partition("choose from ")[2].rstrip(".").split(", ")
     assert set(running_roles) == {*ROLES, *SERVERS}
     covered = {(row.command, frozenset(row.targets)) for row in TABLE}
@@ -79,14 +79,14 @@ def test_unsupported_targets_are_refused(observed):
 
 @pytest.mark.parametrize("row", sample_of(TABLE), ids=name_of)
 @pytest.mark.parametrize("shared_cluster", ["processes"], indirect=True)
-def test_command_reaches_a_role_in_another_process(observed, row):
+def test_fault_command_takes_effect_on_a_role_in_another_process(observed, row):
     row.check(observed, *row.targets)
 
 
 @pytest.mark.nightly("a third setup; CI kills, pauses and cuts joined servers in tests/launcher/lab")
 @pytest.mark.parametrize("row", SERVER_ROWS, ids=name_of)
 @pytest.mark.parametrize("shared_cluster", ["joined"], indirect=True)
-def test_command_reaches_a_server_that_joined(observed, row):
+def test_fault_command_takes_effect_on_a_joined_server(observed, row):
     row.check(observed, *row.targets)
 
 
@@ -110,5 +110,5 @@ def test_every_command_that_changes_the_cluster_has_a_test_case():
     assert commands - READING_COMMANDS - NETWORK_COMMANDS == {row.command for row in TABLE}
 
 
-def test_every_kind_of_role_is_a_target():
+def test_fault_effect_tests_cover_every_kind_of_role():
     assert set(TARGETS) == set(typing.get_args(RoleConfig))

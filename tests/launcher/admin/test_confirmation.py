@@ -48,7 +48,7 @@ def assert_pause_is_not_confirmed(control):
     assert ("s1", "has not confirmed the latest command yet") in describe_active_faults(control.in_force())
 
 
-def test_thread_is_reported_as_paused_only_after_its_slow_write(monkeypatch):
+def test_server_thread_is_reported_as_paused_only_after_its_disk_write_finishes(monkeypatch):
     is_writing = threading.Event()
     delay_write = StorageFaults._delay_write
     monkeypatch.setattr(StorageFaults, "_delay_write", lambda disk: is_writing.set() or delay_write(disk))

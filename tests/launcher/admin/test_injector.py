@@ -37,7 +37,7 @@ def test_faults_between_roles_are_sent_to_every_role(world):
     assert world.ask(InForce())["links"] == ()
 
 
-def test_faults_between_two_roles_can_be_ended_without_those_between_others(world):
+def test_healing_one_link_leaves_faults_on_other_links_active(world):
     world.ask(Inject((CUT, BACK, Drop("s1", "s3", share=0.3))))
     world.ask(Heal((("s1", "s2"), ("s2", "s1"))))
     assert [(link["source"], link["target"]) for link in world.ask(InForce())["links"]] == [("s1", "s3")]
@@ -71,7 +71,7 @@ def test_new_link_fault_replaces_a_fault_of_the_same_type(world):
         (("s1", "s1"), False),
     ],
 )
-def test_fault_on_a_link_without_messages_is_refused(world, ends, is_link):
+def test_link_fault_between_roles_that_never_communicate_is_refused(world, ends, is_link):
     request = Inject((Partition(ends[0], ends[1]),))
     if is_link:
         world.ask(request)
@@ -103,7 +103,7 @@ def test_too_many_faults_are_refused_and_change_nothing(world):
     ],
     ids=str,
 )
-def test_invalid_request_is_refused(world, request_, code):
+def test_invalid_fault_injection_request_is_refused_and_has_no_effect(world, request_, code):
     assert world.refused(request_) == code
     assert world.done == []
     assert not any(role.suffered for role in world.roles.values())
@@ -123,13 +123,13 @@ def test_killed_role_is_reported_and_cannot_be_killed_again(world):
     assert world.injector.classify_exit("s2") == "killed"
 
 
-def test_server_killed_before_its_kill_point_counts_as_killed(world):
+def test_immediate_kill_overrides_a_pending_kill_at_a_crash_point(world):
     world.ask(Kill("s2", "after-persist"))
     world.ask(Kill("s2"))
     assert world.injector.classify_exit("s2") == "killed"
 
 
-def test_server_that_exits_at_its_kill_point_counts_as_killed(world):
+def test_server_that_exits_at_an_injected_crash_point_is_reported_as_killed(world):
     world.ask(Kill("s2", "after-persist"))
     assert world.roles["s2"].suffered == [Kill("s2", "after-persist")]
     assert world.state("s2").faults == (Kill("s2", "after-persist"),)
@@ -162,7 +162,7 @@ def test_repeated_clock_jumps_add_up(world):
     assert world.state("s1").faults == (Skew("s1", 4.0),)
 
 
-def test_no_server_compares_clocks_while_several_of_them_jump(world):
+def test_clock_synchronization_is_paused_while_several_clocks_are_being_skewed(world):
     for name in ("s1", "s3"):
         role = world.roles[name]
         role.on_mark = lambda number, name=name, role=role: (
@@ -176,7 +176,7 @@ def test_no_server_compares_clocks_while_several_of_them_jump(world):
     assert world.roles["broker"].suffered == []
 
 
-def test_clock_jump_ends_at_the_first_comparison_that_began_after_it(world):
+def test_clock_skew_fault_is_cleared_by_the_first_synchronization_started_after_it(world):
     before = time.monotonic()
     world.ask(Skew("s1", 5.0))
     world.ask(Skew("s2", 5.0))
@@ -222,7 +222,7 @@ def held_marks(world, monkeypatch):
 
 
 @pytest.mark.parametrize("fault", [Inject((CUT,)), Pause("s1"), SlowDisk("s1", 1.0), Skew("s1,s2", 1.0)], ids=repr)
-def test_fault_is_unconfirmed_until_its_role_reaches_the_mark(world, held_marks, fault):
+def test_injected_fault_is_unconfirmed_until_the_role_acknowledges_it(world, held_marks, fault):
     assert world.ask(fault) == {"done": False, "unconfirmed": {"s1": held_marks[-1]}}
     world.injector.on_mark("s1", held_marks[-1] - 1)
     assert world.injector.in_force().lagging == {"s1": held_marks[-1] - 1}
@@ -236,17 +236,17 @@ def test_fault_needs_no_confirmation_from_a_role_that_it_does_not_affect(world, 
 
 
 @pytest.mark.parametrize("fault", [Heal(()), Pause("s1")], ids=repr)
-def test_repeating_an_unconfirmed_request_does_not_confirm_it(world, held_marks, fault):
+def test_repeating_an_unconfirmed_fault_request_does_not_confirm_it(world, held_marks, fault):
     world.ask(Inject((CUT,)))
     assert [list(world.ask(fault)["unconfirmed"]) for _ in range(2)] == [["s1"], ["s1"]]
 
 
-def test_mark_from_an_earlier_launcher_does_not_confirm_a_fault(world, held_marks):
+def test_acknowledgement_meant_for_an_earlier_launcher_does_not_confirm_a_fault(world, held_marks):
     world.injector.on_mark("s1", 1000)
     assert not world.ask(Pause("s1"))["done"]
 
 
-def test_disconnected_server_has_not_confirmed_its_pause(world, held_marks):
+def test_pause_request_times_out_if_the_server_disconnects_before_confirming(world, held_marks):
     class Client(JournalClient):
         def _exchange(self, request, wait_ms):
             reply = world.ask(request)

@@ -21,18 +21,18 @@ def changes(old, new):
     return {name: commands_between(before[name], after[name]) for name in before if name in after}
 
 
-def test_closed_cluster_binds_only_loopback_and_inproc():
+def test_local_only_cluster_binds_only_loopback_and_inproc_addresses():
     binds = [bind for config in role_configs(CLOSED).values() for bind in config.binds]
     assert {bind.rpartition(":")[0] for bind in binds} == {"inproc", "tcp://127.0.0.1"}
     assert len(binds) == len(set(binds))
 
 
-def test_opening_restarts_every_role():
+def test_opening_a_cluster_to_the_network_restarts_every_role():
     assert changes(CLOSED, OPEN) == dict.fromkeys(["reference", "proxy", "broker", "view-text", *SERVERS])
 
 
 @pytest.mark.parametrize(("cluster", "by_hand"), [(CLOSED, False), (OPEN, True)])
-def test_teacher_chooses_the_voters_exactly_when_the_cluster_is_open(cluster, by_hand):
+def test_voters_are_chosen_manually_only_in_a_cluster_open_to_the_network(cluster, by_hand):
     assert [role_configs(cluster)[name].votes_by_hand for name in SERVERS] == [by_hand] * 3
 
 
@@ -46,17 +46,17 @@ def test_address_change_restarts_every_role_when_listening_on_one_interface():
     assert all(orders is None for orders in changes(on_one, on_one.moved("10.0.0.2")).values())
 
 
-def test_recording_messages_restarts_nothing():
+def test_enabling_message_tracing_does_not_restart_any_role():
     assert all(orders == [RecordMessages()] for orders in changes(CLOSED, replace(CLOSED, detailed=True)).values())
 
 
-def test_replaced_machine_runs_only_servers_that_use_its_successor():
+def test_first_machine_runs_only_servers_pointed_at_its_successor_after_a_takeover():
     configs = role_configs(replace(OPEN, lab=replace(OPEN.lab, successor="10.0.0.9")))
     assert list(configs) == SERVERS
     assert {config.addresses.broker for config in configs.values()} == {"tcp://10.0.0.9:5561"}
 
 
-def test_child_process_reads_the_configuration_that_a_thread_would_get():
+def test_role_configuration_survives_serialization_for_a_child_process():
     for config in role_configs(replace(OPEN, data=Path(os.fsdecode("/dados/joão\n".encode())))).values():
         line = write_config(config)
         assert b"\n" not in line
@@ -64,7 +64,7 @@ def test_child_process_reads_the_configuration_that_a_thread_would_get():
         assert getattr(read_config(line), "folder", None) == getattr(config, "folder", None)
 
 
-def test_parsed_flags_do_not_leak_past_each_launch_command():
+def test_only_launch_command_entry_points_take_an_argparse_namespace():
     root = Path(coreto.__file__).parent
     sources = [*(root / "launcher").rglob("*.py"), *(root / "cli" / "launch").glob("*.py")]
     takers = {name for file in sources for name in re.findall(r"def (\w+)\([^)]*Namespace", file.read_text("utf-8"))}

@@ -44,7 +44,7 @@ def content(path):
     return {str(each.relative_to(path)): each.read_bytes() for each in path.rglob("*") if each.is_file()}
 
 
-def test_new_folder_is_created_and_locked(folder):
+def test_missing_data_folder_is_created_and_locked(folder):
     assert folder.take()
     assert folder.path.is_dir()
     assert bootstrap_records_in(folder) == []
@@ -78,7 +78,7 @@ def test_folder_with_files_of_other_programs_is_refused_and_left_unchanged(folde
     assert content(folder.path) == {"thesis.txt": b"years of work"}
 
 
-def test_our_folder_with_an_additional_file_is_accepted(folder):
+def test_existing_data_folder_with_an_extra_user_file_is_accepted(folder):
     assert folder.take()
     folder.release()
     (folder.path / "notes.txt").write_text("mine")
@@ -157,7 +157,7 @@ def test_server_is_created_again_if_its_creation_was_interrupted(folder):
     assert complete[1].replica != born[1].replica
 
 
-def test_first_servers_of_the_cluster_are_created_again_if_their_folders_are_lost(folder):
+def test_founding_servers_are_recreated_if_their_folders_are_lost(folder):
     assert folder.take()
     born = folder.bootstrap_cluster(5)
     shutil.rmtree(folder.server("s2"))
@@ -182,7 +182,7 @@ def test_lost_majority_is_reported_and_its_folders_are_not_created_again(folder,
     assert content(folder.path) == before
 
 
-def test_lost_majority_is_reported_although_its_servers_were_created_again(folder):
+def test_startup_reports_a_lost_majority_even_if_the_wiped_servers_were_recreated(folder):
     assert folder.take()
     for bootstrap_record in folder.bootstrap_cluster(3)[1:]:
         folder.wipe_role(folder.server(bootstrap_record.name))
@@ -196,7 +196,7 @@ def change_voters(folder, name, config):
         store.persist(logged(after(None, [Entry(1, 1.5, config)])))
 
 
-def test_voters_on_other_machines_are_counted_when_folders_are_lost(folder):
+def test_lost_local_servers_are_recreated_if_remote_voters_still_make_a_majority(folder):
     assert folder.take()
     founders = folder.bootstrap_cluster(3)[0].initial_config.voters
     change_voters(folder, "s1", Config((*founders, Voter("id-lab1", "lab1"), Voter("id-lab2", "lab2"))))
@@ -251,7 +251,7 @@ def test_reset_is_not_advised_if_the_other_servers_cannot_replace_the_data(folde
 
 
 @pytest.mark.parametrize("trace", ["lab.json", "teacher.key", "cluster.key"])
-def test_wiped_folder_of_a_lab_is_refused_and_left_unchanged(folder, trace):
+def test_wiped_first_machine_refuses_to_start_a_new_cluster_and_suggests_a_takeover(folder, trace):
     assert folder.take()
     folder.bootstrap_cluster(1)
     (folder.path / trace).write_text("of the lab")
@@ -264,7 +264,7 @@ def test_wiped_folder_of_a_lab_is_refused_and_left_unchanged(folder, trace):
     assert len(prepared(folder, 1)) == 1
 
 
-def test_join_code_that_was_made_before_the_first_start_does_not_prevent_it(folder):
+def test_join_code_created_before_the_first_start_does_not_block_cluster_creation(folder):
     assert folder.take()
     own_key(folder.path)
     assert len(prepared(folder, 3)) == 3
@@ -280,7 +280,7 @@ def test_link_to_a_missing_disk_does_not_create_a_cluster(folder, tmp_path):
     assert folder.server("s1").is_symlink()
 
 
-def test_start_finishes_an_interrupted_founding_from_a_restored_server(folder, monkeypatch):
+def test_startup_finishes_an_interrupted_conversion_of_a_single_server_into_a_cluster(folder, monkeypatch):
     assert folder.take()
     with opened(folder.path) as store:
         store.store_bootstrap_record(new_identities(1)[0])
@@ -292,14 +292,14 @@ def test_start_finishes_an_interrupted_founding_from_a_restored_server(folder, m
     assert not (folder.path / FILE_NAME).exists()
 
 
-def test_folder_with_only_the_history_of_a_prompt_is_accepted(folder):
+def test_data_folder_containing_only_command_history_is_accepted(folder):
     folder.path.mkdir(parents=True)
     FileHistory(folder.prompt_history).store_string("/join geral")
     assert folder.take()
 
 
 @pytest.mark.parametrize("path", ["servers/server1/messages.json", "reference/ranks.json", "history", "control.json"])
-def test_folder_of_another_program_with_our_names_is_refused_and_left_unchanged(folder, path):
+def test_unrelated_folder_with_coreto_like_file_names_is_refused_and_left_unchanged(folder, path):
     (folder.path / path).parent.mkdir(parents=True)
     (folder.path / path).write_text("hers")
     with pytest.raises(FolderError, match="contains other files"):
@@ -388,7 +388,7 @@ def test_database_with_its_first_page_still_in_the_wal_is_recognised(tmp_path):
     assert [is_own_file(file) for file in (tmp_path / "killed").iterdir()] == [True, True]
 
 
-def test_reset_clears_an_unrecognisable_server_file(folder):
+def test_reset_renames_an_unrecognisable_server_database_instead_of_deleting_it(folder):
     assert folder.take()
     folder.bootstrap_cluster(1)
     (folder.server("s1") / FILE_NAME).write_bytes(b"noise" * 1000)
@@ -397,7 +397,7 @@ def test_reset_clears_an_unrecognisable_server_file(folder):
     assert (folder.server("s1") / "server.1.db").read_bytes() == b"noise" * 1000
 
 
-def test_folder_with_only_lessons_is_accepted(folder):
+def test_data_folder_containing_only_lesson_files_is_accepted(folder):
     """Release 0.6.0 refused it, after a student had solved an exercise."""
     (folder.path / "lessons").mkdir(parents=True)
     (folder.path / "lessons/progress.json").write_text('{"format":1,"solved":["exercise/lamport"]}')

@@ -15,17 +15,17 @@ from tests.support.systems import needs_file_modes
 pytestmark = pytest.mark.processes
 
 
-def test_folder_without_a_key_file_has_no_key(tmp_path):
+def test_reading_a_missing_cluster_key_file_returns_none(tmp_path):
     assert read_key(tmp_path) is None
 
 
-def test_key_is_created_only_once(tmp_path):
+def test_cluster_key_is_generated_once_and_then_reused(tmp_path):
     key = own_key(tmp_path)
     assert own_key(tmp_path) == key
     assert read_key(tmp_path) == key
 
 
-def test_old_key_is_kept_under_another_name(tmp_path):
+def test_replaced_cluster_key_is_kept_in_a_backup_file(tmp_path):
     first, other = own_key(tmp_path), make_key()
     for _ in range(2):
         keep_key(tmp_path, other)
@@ -61,12 +61,12 @@ def test_damaged_key_file_is_refused_and_left_unchanged(tmp_path, content):
     assert file.read_bytes() == content
 
 
-def test_missing_folder_gives_a_clear_error(tmp_path):
+def test_creating_a_cluster_key_in_a_missing_folder_gives_a_clear_error(tmp_path):
     with pytest.raises(KeyFileError, match="--data"):
         own_key(tmp_path / "nowhere")
 
 
-def test_all_programs_of_a_user_share_one_secret(tmp_path):
+def test_concurrent_callers_get_the_same_per_user_secret(tmp_path):
     file = tmp_path / "folder" / "owner.secret"
     with ThreadPoolExecutor(8) as pool:
         found = set(pool.map(lambda _: own_secret(file), range(8)))

@@ -80,7 +80,7 @@ def every_start():
     return [(contents, given, decide_up(contents, given)) for contents in folders for given in flags]
 
 
-def test_empty_cluster_is_founded_only_in_a_folder_without_a_trace_of_another(every_start):
+def test_new_cluster_is_created_only_if_the_folder_has_no_data_from_an_earlier_one(every_start):
     for contents, flags, decision in every_start:
         traces = (contents.usable, contents.unusable, contents.single, contents.has_stream, contents.has_lab_files)
         assert isinstance(decision, CreateCluster) == (not any(traces) and not flags.takes_over), (contents, flags)
@@ -115,7 +115,7 @@ def test_new_server_never_replaces_a_file_or_shares_a_name_or_rank(every_start):
             assert set(names).isdisjoint([*contents.unusable, *(voter.name for voter in contents.voters_elsewhere)])
 
 
-def test_every_refusal_says_what_is_wrong_in_whole_sentences(every_start):
+def test_every_startup_refusal_is_a_complete_sentence_without_placeholders(every_start):
     for reason in {decision.reason for _contents, _flags, decision in every_start if isinstance(decision, RefuseStart)}:
         assert reason.endswith(".")
         assert "{" not in reason
@@ -149,25 +149,25 @@ def test_every_refusal_says_what_is_wrong_in_whole_sentences(every_start):
         (folder(single="newer"), "It is newer.", "It is newer."),
     ],
 )
-def test_up_follows_its_decision_table(contents, plain, taking_over):
+def test_up_command_takes_the_expected_action_for_each_data_folder_state(contents, plain, taking_over):
     for flags, expected in ((UpFlags(3), plain), (UpFlags(3, takes_over=True), taking_over)):
         decision = decide_up(contents, flags)
         assert expected in decision.reason if isinstance(expected, str) else decision == expected
 
 
 @pytest.mark.parametrize("lab", LABS)
-def test_replacing_a_possibly_intact_file_is_never_suggested(lab):
+def test_startup_error_does_not_suggest_replacing_a_database_in_a_newer_format(lab):
     assert decide_up(folder("damaged newer missing", lab=lab), UpFlags(3)) == RefuseStart("It is newer.")
 
 
-def test_lab_is_not_abandoned_based_on_a_possibly_outdated_server():
+def test_stale_voter_list_on_one_server_does_not_block_a_lab_from_starting():
     """s2 stopped when it lost its vote. If s3 lost its own later, the two voters elsewhere are a majority."""
     decision = decide_up(folder("damaged usable blank", "without s2", "first machine"), UpFlags(3))
     assert decision.new_servers == (("s3", 3),)
     assert "if the cluster works without this server" in decision.warnings[0]
 
 
-def test_stream_may_be_chosen_only_before_the_servers_have_run():
+def test_existing_disk_log_cannot_be_switched_to_nats_by_a_startup_flag():
     flags = UpFlags(3, wants_stream=True)
     assert decide_up(folder("usable usable usable", log=False), flags) == ResumeServers()
     assert decide_up(folder("usable usable usable", stream=True), flags) == ResumeServers()

@@ -168,7 +168,7 @@ def paste_at_once(cluster, count):
     ("bits_per_second", "count"),
     [(3_000_000, 30), pytest.param(250_000, 4, marks=pytest.mark.nightly("CI has a faster link"))],
 )
-def test_slow_link_carries_few_duplicates(tmp_path, bits_per_second, count):
+def test_slow_link_to_nats_causes_little_duplicate_traffic(tmp_path, bits_per_second, count):
     with Nats(tmp_path) as nats, Link(nats.port) as link, chat_in([link.url]) as cluster:
         link.bits_per_second, link.forwarded_bytes = bits_per_second, 0
         texts = paste_at_once(cluster, count)
@@ -177,14 +177,14 @@ def test_slow_link_carries_few_duplicates(tmp_path, bits_per_second, count):
         assert sorted(history_of_every_server(cluster)) == sorted(texts)
 
 
-def test_appends_fit_the_limit_that_nats_announces(tmp_path):
+def test_appends_respect_the_max_payload_of_the_nats_server(tmp_path):
     with Nats(tmp_path, "max_payload: 6000") as nats, chat_in([nats.url]) as cluster:
         texts = paste_at_once(cluster, 20)
         assert sorted(history_of_every_server(cluster)) == sorted(texts)
         assert announced_problems(cluster) == set()
 
 
-def test_message_that_takes_longer_than_every_timeout_is_fetched_once(tmp_path, monkeypatch):
+def test_large_nats_message_on_a_slow_link_is_fetched_without_timing_out(tmp_path, monkeypatch):
     async def fetch(nats, link, body):
         direct, slow = await nats_api.connect([nats.url]), await nats_api.connect([link.url])
         try:

@@ -60,19 +60,19 @@ def hide(folder):
     return folder.rename(folder.with_name("hidden"))
 
 
-def test_copy_is_refused_while_the_original_exists_even_if_stopped(machines, live, copy):
+def test_copied_data_folder_cannot_use_the_nats_stream_while_the_original_exists(machines, live, copy):
     machines.start(live)
     shutil.copytree(live, copy)
     assert [machines.start(copy), machines.start(live)] == ["refused", "starts"]
 
 
-def test_renamed_folder_starts_and_its_copies_are_still_refused(machines, live, copy):
+def test_renamed_data_folder_keeps_its_nats_stream_and_copies_are_still_refused(machines, live, copy):
     machines.start(live, crashes=True)
     shutil.copytree(live, copy)
     assert [machines.start(hide(live)), machines.start(copy)] == ["starts", "refused"]
 
 
-def test_older_copy_replaces_a_lost_original_which_is_then_refused(machines, live, copy):
+def test_copied_data_folder_takes_over_the_nats_stream_if_the_original_is_missing(machines, live, copy):
     machines.start(live)
     shutil.copytree(live, copy)
     machines.start(live, crashes=True)
@@ -80,7 +80,7 @@ def test_older_copy_replaces_a_lost_original_which_is_then_refused(machines, liv
     assert [machines.start(copy), machines.start(found)] == ["announces", "refused"]
 
 
-def test_crashed_folder_starts_in_a_container_with_a_new_host_name(machines, live):
+def test_data_folder_keeps_its_nats_stream_after_a_crash_and_a_host_name_change(machines, live):
     machines.start(live, "old", crashes=True)
     assert machines.start(live, "new") == "starts"
 
@@ -89,7 +89,7 @@ def test_crashed_folder_starts_in_a_container_with_a_new_host_name(machines, liv
     ("is_copied_while_running", "runs_again", "result"),
     [(False, False, "announces"), (False, True, "refused"), (True, False, "refused")],
 )
-def test_another_machine_takes_over_only_after_the_latest_clean_shutdown(
+def test_another_machine_can_claim_the_nats_stream_only_with_an_up_to_date_clean_copy(
     machines, live, copy, is_copied_while_running, runs_again, result
 ):
     machines.start(live)
@@ -102,7 +102,7 @@ def test_another_machine_takes_over_only_after_the_latest_clean_shutdown(
 
 
 @pytest.mark.parametrize("value", ["", "[]", '{"machine": 1}'])
-def test_stream_with_an_unreadable_owner_is_claimed(machines, live, value):
+def test_nats_stream_with_unreadable_owner_metadata_can_be_claimed(machines, live, value):
     machines.metadata[METADATA_KEY] = value
     assert machines.start(live) == "starts"
     assert not has_other_files(live)
@@ -127,7 +127,7 @@ def test_copy_of_a_live_cluster_is_refused_with_advice_on_separating_it(tmp_path
 @with_nats
 @pytest.mark.nightly("CI follows the advice for a copy on the same machine")
 @pytest.mark.parametrize("is_stream_lost", [False, True])
-def test_documented_restore_on_another_machine_keeps_every_message_that_is_left(
+def test_suggested_commands_restore_a_nats_backed_cluster_on_another_machine(
     tmp_path, live, copy, run_cli, monkeypatch, is_stream_lost
 ):
     with Nats(tmp_path) as nats:
@@ -154,7 +154,7 @@ def test_documented_restore_on_another_machine_keeps_every_message_that_is_left(
 
 @with_nats
 @pytest.mark.nightly("waits until the refused request times out")
-def test_account_that_may_not_update_the_stream_starts_with_a_warning(tmp_path, live):
+def test_cluster_starts_with_a_warning_if_its_nats_account_cannot_update_the_stream(tmp_path, live):
     user = '{ user: u, password: p, permissions { publish { deny: "$JS.API.STREAM.UPDATE.*" } } }'
     with Nats(tmp_path, f"authorization {{ users: [{user}] }}", "u:p") as nats, chat(live, nats.url, servers=1) as one:
         one.wait_told("could not be marked as this folder's")

@@ -21,7 +21,7 @@ def following(folder, own_rate=None, say=pytest.fail):
     )
 
 
-def test_called_server_stores_the_new_first_machine_and_moves_to_it(tmp_path):
+def test_server_persists_and_follows_the_new_first_machine_after_a_takeover(tmp_path):
     server, caller = following(tmp_path), replace(FIRST, host="10.0.0.2", generation=(3, "a"))
     server.on_call(b"no description")
     assert server.follow_command().host == ""
@@ -42,17 +42,17 @@ def test_server_that_cannot_store_the_new_first_machine_warns_once_and_waits(tmp
 
 
 @pytest.mark.parametrize(("own", "rate"), [(None, 7.0), (0.0, 0.0)])
-def test_server_takes_the_teachers_rate_unless_it_has_its_own(tmp_path, own, rate):
+def test_server_uses_the_teachers_rate_limit_unless_it_has_its_own(tmp_path, own, rate):
     assert following(tmp_path, own).follow_command().client_rate == rate
 
 
 @pytest.mark.parametrize(("name", "revision"), [("lab-1", 0), ("lab-2", 3)])
-def test_state_file_of_each_format_opens_only_for_its_own_cluster(name, revision):
+def test_lab_state_file_of_any_format_is_loaded_only_for_its_own_cluster(name, revision):
     assert read_lab_state(FILES / name, "c").first == replace(FIRST, revision=revision)
     assert read_lab_state(FILES / name, "restored") is None
 
 
-def test_state_of_format_1_keeps_its_seal_and_is_written_in_the_newest_format(tmp_path):
+def test_lab_state_in_format_1_keeps_a_valid_signature_and_is_saved_in_the_latest_format(tmp_path):
     state = read_lab_state(FILES / "lab-1-sealed", "c")
     assert TeacherKey("public", b"s" * 40).has_sealed(state.first)
     write_lab_state(tmp_path, state)

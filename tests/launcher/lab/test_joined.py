@@ -173,7 +173,7 @@ def fill_disk(room, name):
     wait_until(has_halted, "it halts")
 
 
-def test_restart_clears_an_injected_full_disk(room):
+def test_restart_clears_an_injected_disk_full_fault(room):
     def advice_count():
         return room.roles["away-2"].errors().count("type /restart away-2 there")
 

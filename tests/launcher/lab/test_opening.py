@@ -17,7 +17,7 @@ def opened(description):
     return description.opened("127.0.0.1")
 
 
-def test_failed_opening_rolls_back_and_a_successful_one_keeps_roles_paused():
+def test_opening_to_the_network_rolls_back_on_failure_and_keeps_paused_roles_paused():
     with fault_harness("threads") as harness:
         cluster = harness.cluster
         harness.write()

@@ -92,7 +92,7 @@ def test_events_recorded_before_the_connection_arrive_in_order(join, listen):
     assert [event.epoch for event in heard.events] == list(range(ROUNDS))
 
 
-def test_server_reports_itself_controllable_only_after_notifying_the_supervisor(join, listen, monkeypatch):
+def test_supervisor_learns_of_a_joined_server_before_that_server_is_told_it_is_connected(join, listen, monkeypatch):
     order = []
     monkeypatch.setattr(Heard, "on_server_changed", lambda _self, _name: time.sleep(0.2) or order.append("known"))
     server, _orders = join()
@@ -105,7 +105,7 @@ def test_server_reports_itself_controllable_only_after_notifying_the_supervisor(
     assert order == ["known", "said"]
 
 
-def test_reporter_sleeps_until_there_are_new_events(join, listen, monkeypatch):
+def test_event_reporter_thread_sleeps_until_there_are_new_events(join, listen, monkeypatch):
     monkeypatch.setattr("coreto.net.worker.IDLE_SECONDS", 3600)
     _journal, heard = listen()
     server, _orders = join()
@@ -128,7 +128,7 @@ def test_server_that_follows_another_first_machine_closes_its_old_socket(join):
     wait_until(lambda: old_socket.closed, "the socket to the former first machine is closed")
 
 
-def test_messages_above_the_limit_are_dropped_but_other_events_are_kept(join, listen):
+def test_full_event_report_drops_message_traces_but_keeps_state_events(join, listen):
     server, _orders = join()
     for _number in range(MESSAGES_PER_REPORT + ROUNDS):
         server.record(Received(role="server", lane=NAME, peer="s1", kind="append"))
@@ -167,7 +167,7 @@ def test_commands_reach_the_joined_server(join, listen):
     assert orders == [order]
 
 
-def test_faults_end_if_coreto_up_no_longer_answers(join, listen, monkeypatch):
+def test_joined_server_clears_injected_faults_if_the_launcher_stops_responding(join, listen, monkeypatch):
     monkeypatch.setattr(reporting, "ALONE_SECONDS", 0.2)
     _server, orders = join()
     wait_until(lambda: len(orders) > 1, "the server was freed")
@@ -237,7 +237,7 @@ def test_report_repeated_after_a_long_interruption_is_recorded_once(context, add
     assert len(heard.events) == 1
 
 
-def test_unconfirmed_report_is_repeated_without_its_messages(join, listen, monkeypatch):
+def test_unacknowledged_event_report_is_resent_without_its_message_traces(join, listen, monkeypatch):
     _journal, heard = listen()
     server, _orders = join()
     wait_until(lambda: heard.changes, "the server has joined")

@@ -25,11 +25,11 @@ STATUS = {"voters": ["s1", "s2", "lab-02"], "last": 9, "commit": 9, "coordinator
         pytest.param("s4", "a b", "", id="only server"),
     ],
 )
-def test_removed_lab_server_goes_idle_unless_it_is_the_last_one(own, voters, resting):
+def test_lab_server_removed_from_the_voters_is_stopped_unless_it_is_the_last_local_one(own, voters, resting):
     assert resting_among(own.split(), SERVERS, voters.split()) == set(resting.split())
 
 
-def test_idle_server_does_not_affect_other_roles():
+def test_stopping_a_removed_server_does_not_change_the_configuration_of_other_roles():
     configs = role_configs(OPEN)
     del configs["s2"]
     assert role_configs(replace(OPEN, resting=("s2",))) == configs
@@ -38,12 +38,12 @@ def test_idle_server_does_not_affect_other_roles():
 @pytest.mark.parametrize(
     "other", [{}, STATUS | {"commit": 8}, STATUS | {"coordinator": ""}, STATUS | {"voters": SERVERS}], ids=str
 )
-def test_voters_count_only_when_every_running_server_has_committed_them(other):
+def test_launcher_trusts_a_voter_list_only_once_all_running_servers_have_committed_it(other):
     assert agreed_voters([STATUS, STATUS]) == set(STATUS["voters"])
     assert not agreed_voters([STATUS, other])
 
 
-def test_woken_server_runs_until_it_is_removed_again(monkeypatch):
+def test_manually_restarted_non_voter_keeps_running_until_it_is_removed_again(monkeypatch):
     monkeypatch.setattr(RestingServers, "_status", lambda *arguments: STATUS)
     servers = RestingServers(None)
     servers.on_event(MembersChanged(role="server", name="s1", voters=STATUS["voters"]))
@@ -54,7 +54,7 @@ def test_woken_server_runs_until_it_is_removed_again(monkeypatch):
     assert servers.poll(cluster, 2 * POLL_SECONDS, SERVERS.__contains__).resting == ("s3",)
 
 
-def test_web_interface_does_not_repeat_an_idle_servers_log():
+def test_web_interface_stops_resending_the_log_state_of_a_removed_server():
     states = ServerStates(repeats=True)
     for name in SERVERS:
         states.add(LogChanged(role="server", name=name))

@@ -33,6 +33,6 @@ def test_wrong_clock_is_reported_only_if_a_majority_of_the_clocks_agree():
         (AddressChanged, {"former": "10.0.0.2", "host": "10.0.0.3", "followed": True}),
     ],
 )
-def test_change_on_the_machine_of_a_joined_server_is_not_blamed_on_this_machine(kind, fields):
+def test_notice_about_a_change_on_a_remote_machine_names_that_machine(kind, fields):
     assert "lab-02's machine" in first_machine_notice(kind(role="server", lane="lab-02", **fields))
     assert "this machine" in first_machine_notice(kind(role="cluster", lane="cluster", **fields)).lower()

@@ -87,7 +87,7 @@ for step in {steps!r}:
         "signals.interrupt_on_signal, signals.stop_interrupting, interrupt, stop_request.check raises",
     ],
 )
-def test_signal_raises_only_where_the_program_opted_in(story, capfd):
+def test_signal_raises_an_exception_only_inside_interruptible_sections(story, capfd):
     expected = story.split(", ")
     assert status_of(STEPS.format(steps=[step.removesuffix(" raises") for step in expected])) == 0
     output = capfd.readouterr()
@@ -101,7 +101,7 @@ def test_second_signal_ends_a_shutdown_that_takes_too_long(requests, status):
 
 
 @pytest.mark.usefixtures("heard")
-def test_closed_terminal_ends_a_shutdown_that_hangs():
+def test_hung_shutdown_is_aborted_soon_after_the_terminal_closes():
     code = "signals.CLOSED_WINDOW_SECONDS = 1\nsignal.raise_signal(signal.SIGHUP)\nsignals.ignore()\nsignal.pause()\n"
     assert status_of(code) == -signal.SIGALRM
 

@@ -34,7 +34,7 @@ def piped():
         queue.close(waits=True)
 
 
-def test_dropped_lines_are_counted_when_the_reader_resumes(piped):
+def test_number_of_dropped_output_lines_is_reported_when_the_reader_resumes(piped):
     queue, reader, said = piped
     for line in LINES:
         queue.offer(line)
@@ -48,7 +48,7 @@ def test_dropped_lines_are_counted_when_the_reader_resumes(piped):
     assert re.findall(r"\d+", *said) == [str(len(LINES) - len(read))]
 
 
-def test_data_waits_for_a_slow_reader(piped):
+def test_writing_data_to_a_slow_pipe_blocks_and_drops_nothing(piped):
     queue, reader, said = piped
     writing = threading.Thread(target=lambda: list(map(queue.write, LINES)), daemon=True)
     writing.start()
@@ -59,7 +59,7 @@ def test_data_waits_for_a_slow_reader(piped):
     assert said == []
 
 
-def test_closed_pipe_is_an_error_for_data_and_a_single_notice_for_events(piped):
+def test_closed_pipe_raises_for_data_output_but_only_warns_once_for_event_output(piped):
     queue, reader, said = piped
     reader.close()
     queue.offer(b"one\n")
@@ -69,7 +69,7 @@ def test_closed_pipe_is_an_error_for_data_and_a_single_notice_for_events(piped):
     assert len(said) == 1
 
 
-def test_prompt_counts_the_lines_it_could_not_display():
+def test_captured_output_reports_how_many_lines_were_dropped():
     captured = CapturedOutput()
     captured.write("line\n" * (KEPT_MAX + 7))
     assert captured.take()[0].endswith(": 7.")

@@ -217,14 +217,14 @@ def lab(tmp_path_factory):
 
 
 @pytest.mark.nightly("starts a cluster for each thread; CI fails those of the proxy and of a child process")
-def test_thread_crash_in_an_open_cluster_is_handled(tmp_path, context):
+def test_network_enabled_cluster_survives_a_crash_in_any_role_thread(tmp_path, context):
     outlived = fail_each_thread(lambda folder: Up(folder, context, "--bots", 1, *OPEN), tmp_path)
     assert all(outlived[f"coreto-{name}"] for name in ("s1", "broker", "proxy", "reference", "journal", "page"))
     assert not outlived["coreto-keys"]
 
 
 @pytest.mark.parametrize(("flags", "prefix"), [((), "coreto-proxy"), (("--processes",), "coreto-child-s")])
-def test_thread_crash_in_other_kinds_of_cluster_is_handled(tmp_path, context, flags, prefix):
+def test_cluster_survives_a_thread_crash_with_various_startup_flags(tmp_path, context, flags, prefix):
     outlived = fail_each_thread(lambda folder: Up(folder, context, *flags), tmp_path, lambda name: prefix in name)
     assert set(outlived.values()) == {True}
 

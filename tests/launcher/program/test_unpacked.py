@@ -48,7 +48,7 @@ def test_folder_of_a_killed_program_is_deleted(left_behind, tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
-def test_short_command_finishes_the_deletion_before_it_exits(left_behind, tmp_path):
+def test_short_lived_command_finishes_deleting_leftover_temp_folders_before_it_exits(left_behind, tmp_path):
     own = tmp_path / "_MEIshort"
     own.mkdir()
     (own / unpacked.LOCK).touch()
@@ -57,7 +57,7 @@ def test_short_command_finishes_the_deletion_before_it_exits(left_behind, tmp_pa
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="only other systems have a cleaner that respects this lock")
-def test_cleaner_of_temporary_files_cannot_lock_the_folder_of_a_running_program(left_behind):
+def test_temp_file_cleaner_cannot_lock_the_folder_of_a_running_program(left_behind):
     lock_folder = "import fcntl, os, sys; fcntl.flock(os.open(sys.argv[1], os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)"
     with subprocess.Popen(
         [sys.executable, "-c", HOLDER, left_behind], stdin=subprocess.PIPE, stdout=subprocess.PIPE
@@ -105,7 +105,7 @@ def test_half_unpacked_folder_is_deleted_after_a_while(left_behind, tmp_path):
     assert unpacked.sweep(tmp_path) == [left_behind]
 
 
-def test_only_the_one_file_program_deletes_old_folders(monkeypatch, tmp_path):
+def test_leftover_temp_folders_are_deleted_only_by_the_single_file_executable(monkeypatch, tmp_path):
     for folder in ("", str(tmp_path / "_internal")):
         monkeypatch.setattr(sys, "_MEIPASS", folder, raising=False)
         unpacked.manage_unpacked_folder()

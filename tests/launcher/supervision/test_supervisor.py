@@ -92,7 +92,7 @@ def expecting(supervisor):
     return [name for name in SERVERS if supervisor.runner.roles[name].config.expects_higher]
 
 
-def test_servers_expect_a_higher_rank_only_if_it_starts_with_them():
+def test_server_waits_for_a_higher_ranked_server_only_if_both_start_together():
     supervisor = started(CLOSED)
     assert expecting(supervisor) == ["s1", "s2"]
     supervisor.injector.handle(Kill("s2"))
@@ -103,14 +103,14 @@ def test_servers_expect_a_higher_rank_only_if_it_starts_with_them():
 
 
 @pytest.mark.parametrize("fault", [Kill, Pause])
-def test_opening_does_not_wait_for_a_server_that_cannot_answer(fault):
+def test_servers_do_not_wait_for_an_unavailable_peer_when_enabling_network_access(fault):
     supervisor = started(CLOSED)
     supervisor.injector.handle(fault("s3"))
     supervisor.apply(OPEN)
     assert expecting(supervisor) == ["s1"]
 
 
-def test_opening_restarts_all_roles_together():
+def test_enabling_network_access_restarts_all_roles_in_parallel():
     supervisor, begun_at_wait = started(CLOSED), {}
     supervisor.runner.wait_ready = lambda name: begun_at_wait.update({name: len(supervisor.runner.begun)})
     supervisor.apply(OPEN)
@@ -118,7 +118,7 @@ def test_opening_restarts_all_roles_together():
     assert begun_at_wait == dict.fromkeys(roles, len(roles))
 
 
-def test_opening_leaves_a_killed_role_down_and_a_paused_role_paused():
+def test_enabling_network_access_leaves_killed_roles_down_and_paused_roles_paused():
     supervisor = started(CLOSED)
     supervisor.injector.handle(Kill("s1"))
     supervisor.injector.handle(Pause("s2"))
@@ -128,7 +128,7 @@ def test_opening_leaves_a_killed_role_down_and_a_paused_role_paused():
     assert supervisor.runner.roles["s2"].config.key == OPEN.key
 
 
-def test_new_address_is_sent_to_running_servers_as_a_command():
+def test_running_servers_learn_of_an_address_change_without_a_restart():
     supervisor = started(OPEN)
     supervisor.apply(OPEN.moved("10.0.0.2"))
     assert supervisor.runner.begun == []
@@ -136,7 +136,7 @@ def test_new_address_is_sent_to_running_servers_as_a_command():
 
 
 @pytest.mark.parametrize("failing", ["reference", "broker", "s2"])
-def test_previous_configuration_is_restored_if_a_role_fails_to_open(failing):
+def test_previous_configuration_can_be_restored_after_a_role_fails_to_restart(failing):
     supervisor = started(CLOSED)
     supervisor.runner.refuses = lambda config: config.name == failing and config.key is not None
     with pytest.raises(StartError):
@@ -146,7 +146,7 @@ def test_previous_configuration_is_restored_if_a_role_fails_to_open(failing):
     assert not any(role.config.key for role in supervisor.runner.roles.values())
 
 
-def test_replaced_machine_stops_and_forgets_the_shared_roles():
+def test_replaced_first_machine_stops_every_role_except_its_servers():
     supervisor = started(OPEN)
     broker = supervisor.runner.roles["broker"]
     supervisor.apply(replace(OPEN, lab=replace(OPEN.lab, successor="10.0.0.9")))

@@ -51,7 +51,7 @@ def test_every_thread_is_stopped_when_suspend_returns(child):
         child.send_signal(signal.SIGCONT)
 
 
-def test_pause_ends_when_somebody_else_continues_the_process():
+def test_role_is_no_longer_listed_as_paused_after_an_external_sigcont():
     with running(replace(plan("tcp", servers=1), processes=True)) as cluster:
         control = ControlClient(cluster.folder.control)
         control.ask(Pause("s1,proxy"))
@@ -71,7 +71,7 @@ def test_paused_role_exits_cleanly_on_stop_without_being_killed(monkeypatch):
     assert role.cause() == "status 3"
 
 
-def test_child_that_is_ending_keeps_its_exit_status(child):
+def test_suspending_an_exiting_child_process_preserves_its_exit_status(child):
     child.stdin.close()
     child.stdout.read()
     suspend(child)

@@ -14,7 +14,7 @@ _close_script = phone.closing_fixture()
 pytestmark = pytest.mark.processes
 
 
-def test_login_route_succeeds_without_the_unread_counts():
+def test_web_login_succeeds_even_if_unread_counts_cannot_be_fetched():
     def places(_user):
         raise RefusedError("busy", "overloaded")
 
@@ -42,7 +42,7 @@ def test_hundred_phones_fetch_updates_at_random_times(line, paths):
 @pytest.mark.parametrize(
     ("path", "silent_ms", "attempts"), [("chat/send", 5000, 2), ("chat/send", 3000, 1), ("chat/channel", 5000, 1)]
 )
-def test_only_a_message_is_resent_and_only_during_an_outage(path, silent_ms, attempts):
+def test_phone_retries_only_chat_messages_and_only_after_a_long_silence(path, silent_ms, attempts):
     assert phone("attempts", 0, path, silent_ms) == attempts
 
 
@@ -51,12 +51,12 @@ def test_resends_during_an_outage_do_not_lengthen_the_pause_after_an_error():
 
 
 @pytest.mark.parametrize(("chance", "pauses"), [(0, [800, 1040, 1280]), (1, [1200, 1560, 1920])])
-def test_copies_of_a_message_back_off_with_jitter_but_stay_under_two_seconds(chance, pauses):
+def test_message_retries_back_off_with_jitter_up_to_two_seconds(chance, pauses):
     assert phone("silence", chance, 0)["pauses"] == [*pauses, pauses[-1], pauses[-1]]
 
 
 @pytest.mark.parametrize("answered", [0, -1], ids=["slow server", "end of an outage"])
-def test_first_attempt_and_latest_retry_stay_open_and_either_may_answer(answered):
+def test_phone_accepts_a_reply_to_either_the_first_attempt_or_the_latest_retry(answered):
     silence = phone("silence", 0.5, answered)
     assert silence["open"] == [True, False, False, False, True]
     assert (silence["answer"], silence["leftOpen"]) == ({"index": 7}, 0)

@@ -34,7 +34,7 @@ def window(browser, room):
         yield open_window
 
 
-def test_every_window_matches_the_log_after_chatting_through_faults(browser):
+def test_every_browser_shows_the_stored_messages_after_chatting_during_faults(browser):
     with taught_cluster() as (cluster, _phones), windows(browser) as window:
         prof = window(cluster.address, PROJECTOR)
         prof.page.click("[data-tab=chat]")
@@ -242,7 +242,7 @@ def test_duplicated_tab_sends_text_to_the_conversation_in_its_heading(room, wind
         assert [row.message for row in client.history(user="prof", peer="eva")] == ["segredo"]
 
 
-def test_direct_message_that_is_typed_as_a_command_puts_its_conversation_into_the_list(room, window):
+def test_sending_a_direct_message_by_command_adds_the_conversation_to_the_list(room, window):
     window(room[1]).enter("rui")
     lia = window(room[1]).enter("lia")
     lia.type("/message rui até logo")
@@ -264,7 +264,7 @@ def test_direct_message_that_fits_two_names_waits_for_a_choice(room, window):
         assert client.history(user="Ivo") == []
 
 
-def test_flood_of_an_ignored_user_leaves_earlier_messages_in_the_history_and_the_search(room, window):
+def test_flood_from_an_ignored_user_does_not_hide_earlier_messages_in_history_or_search(room, window):
     with Client(room[0].broker) as client:
         client.login("gabi")
         client.login("zeca")
@@ -299,7 +299,7 @@ def test_direct_message_that_is_refused_and_sent_again_stays_in_the_list(room, w
     olga.page.wait_for_function("coreto.talk.conversations.all.get('@noel')?.joined")
 
 
-def test_phone_keeps_drafts_folds_long_messages_limits_tab_stops_and_returns_to_the_list(room, window):
+def test_phone_chat_collapses_long_messages_keeps_drafts_and_supports_the_back_button(room, window):
     page = (rui := window(room[1]).enter("rui souza")).page
     rui.type("/join longas")
     rui.is_in("# longas")
@@ -324,7 +324,7 @@ def test_phone_keeps_drafts_folds_long_messages_limits_tab_stops_and_returns_to_
 
 
 @pytest.mark.nightly("waits until the page gives its stream up")
-def test_phone_with_a_silent_stream_stops_showing_healthy_and_recovers(room, window):
+def test_phone_stops_showing_healthy_while_its_update_stream_is_silent(room, window):
     lose_network = """const real = fetch;
         globalThis.fetch = async (path, options) => {
             if (path === "live" && globalThis.isLost) throw new TypeError("no network");
@@ -378,7 +378,7 @@ def test_teacher_in_a_short_window_can_reach_the_input_and_see_tables(room, wind
     expect(prof.page.locator(".chat-table tbody td:first-child")).to_have_text(["s1", "s2", "s3"])
 
 
-def test_tab_with_an_old_key_works_again_when_the_new_address_is_pasted(room, window):
+def test_browser_tab_with_an_expired_key_recovers_when_the_new_url_is_pasted(room, window):
     _cluster, phones = room
     phone = window(phones.partition("#")[0] + "#k=old")
     expect(phone.page.get_by_role("alert")).to_contain_text("This address has expired")
@@ -403,7 +403,7 @@ def test_phone_cannot_moderate_and_a_message_that_is_sent_twice_is_stored_once(r
         assert connection.getresponse().status == 403
 
 
-def test_long_lists_are_complete_or_say_that_they_are_not(browser):
+def test_web_chat_lists_all_conversations_and_labels_truncated_results(browser):
     students = [f"aluno{number:03}" for number in range(105)]
     with taught_cluster() as (cluster, _phones), windows(browser) as window, Client(cluster.broker) as client:
         client.login("prof")

@@ -18,7 +18,7 @@ def room():
         yield made
 
 
-def test_paste_goes_to_one_destination_and_code_is_sent_as_text(browser, room):
+def test_pasted_code_is_sent_as_text_to_a_single_conversation(browser, room):
     cluster, _phones = room
     with windows(browser) as window, Client(cluster.broker) as client:
         client.login("rui")
@@ -116,7 +116,7 @@ def test_typos_do_not_publish_private_text(browser, room):
         assert "secret" not in str(client.history(channel="geral"))
 
 
-def test_switching_names_removes_the_code_after_confirmation(browser, room):
+def test_switching_users_asks_for_confirmation_and_deletes_the_saved_name_code(browser, room):
     _cluster, phones = room
     with windows(browser) as window:
         bia = window(phones).enter("bia")
@@ -129,7 +129,7 @@ def test_switching_names_removes_the_code_after_confirmation(browser, room):
         assert not bia.page.evaluate("localStorage['code bia']")
 
 
-def test_command_pasted_after_who_shows_its_result_or_error(browser, room):
+def test_command_pasted_after_the_who_command_still_shows_its_output(browser, room):
     cluster, phones = room
     with windows(browser) as window:
         teacher = window(cluster.address, PROJECTOR)
@@ -142,7 +142,7 @@ def test_command_pasted_after_who_shows_its_result_or_error(browser, room):
             expect(person.page.locator("dialog")).to_contain_text(outcome)
 
 
-def test_text_does_not_overtake_a_join_on_a_slow_network(browser, room):
+def test_text_typed_during_a_slow_join_goes_to_the_new_conversation(browser, room):
     cluster, phones = room
     with windows(browser) as window, Client(cluster.broker) as client:
         client.login("eva")
@@ -178,7 +178,7 @@ def with_storage(storage):
     return f"if (location.host) Object.assign(localStorage, {json.dumps(storage)})"
 
 
-def test_two_classes_at_one_address_keep_their_own_codes(browser):
+def test_browser_saves_name_codes_separately_for_two_clusters_at_the_same_address(browser):
     """Each window gets the storage of the one before it, as if both clusters had the same address."""
     with taught_cluster(servers=1) as (_, morning), taught_cluster(servers=1) as (_, evening):
         storage = {}
@@ -198,7 +198,7 @@ def test_code_that_an_earlier_release_saved_still_logs_in(browser, room):
         window(phones, before=with_storage(storage)).say("voltei")
 
 
-def test_reload_returns_to_the_chat_tab_where_typing_injects_no_fault(browser, room):
+def test_reload_restores_the_chat_tab_and_typing_does_not_trigger_shortcuts(browser, room):
     cluster, _phones = room
     with windows(browser) as window:
         prof = window(cluster.address, PROJECTOR)

@@ -7,7 +7,7 @@ from coreto.core.chat import protected_names
 from tests.support.classroom import taught_cluster, windows
 
 
-def test_student_beyond_the_limit_enters_unprotected_with_one_tap_and_is_warned(browser, monkeypatch):
+def test_student_over_the_protected_name_limit_can_log_in_unprotected_after_a_warning(browser, monkeypatch):
     monkeypatch.setattr(protected_names, "NAMES_PER_MACHINE", 1)
     with taught_cluster(servers=1) as (cluster, invitation), windows(browser) as open_window:
         open_window(invitation).enter("ana")

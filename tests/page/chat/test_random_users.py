@@ -20,18 +20,18 @@ PAST_FAILURES = [
 
 @pytest.mark.parametrize("seed", range(repetitions(1)))
 @pytest.mark.parametrize("kind", DEVICES)
-def test_random_user_with_a_fixed_seed_breaks_no_rule(kind, seed, browser):
+def test_random_chat_actions_with_a_fixed_seed_violate_no_invariant(kind, seed, browser):
     assert failure_report(kind, steps_of(seed), browser) == ""
 
 
 @pytest.mark.parametrize(("kind", "steps"), PAST_FAILURES)
-def test_past_failing_steps_break_no_rule(kind, steps, browser):
+def test_previously_failing_chat_action_sequences_violate_no_invariant(kind, steps, browser):
     assert failure_report(kind, steps.split("; "), browser, shrinks=False) == ""
 
 
 @pytest.mark.nightly("a change must not fail because of a seed that it has never met")
 @pytest.mark.parametrize("kind", DEVICES)
-def test_random_user_with_fresh_seeds_breaks_no_rule(kind, browser):
+def test_random_chat_actions_with_new_seeds_violate_no_invariant(kind, browser):
     end = time.monotonic() + FRESH_SECONDS
     while time.monotonic() < end:
         assert failure_report(kind, steps_of(time.time_ns()), browser) == ""

@@ -52,7 +52,7 @@ def test_retries_of_a_slow_write_share_its_answer_without_reaching_a_server(web_
     assert web_chat.stored == ["oi"]
 
 
-def test_retry_of_a_failed_write_is_tried_again(web_chat):
+def test_retry_of_a_failed_write_is_forwarded_to_the_servers(web_chat):
     web_chat.gate.set()
     web_chat.failures.append(RefusedError("busy", "overloaded"))
     answers = [asyncio.run(web_chat.send("oi", "1")) for _ in range(2)]

@@ -31,7 +31,7 @@ def journal():
     return scripted(3, CHAT_SCRIPT, "clock s1 5", "run 6", "crash s3", "run 4", "publish bia geral a", "run 1")[0]
 
 
-def test_page_has_a_title_and_chapters_and_opens_at_the_first_fault(browser, tmp_path, journal):
+def test_exported_page_has_a_title_and_chapters_and_opens_at_the_first_fault(browser, tmp_path, journal):
     with tab(browser, exported(journal, tmp_path, "aula <3>")) as page:
         assert page.title() == "aula <3> · Coreto"
         chapters = page.locator(".chapters li").all_inner_texts()
@@ -55,7 +55,7 @@ def test_journal_with_a_violation_opens_at_the_violation(browser, tmp_path, jour
         expect(page.locator(".health.bad")).to_have_text("Rule broken")
 
 
-def test_journal_of_an_earlier_version_has_a_log_and_an_election(browser, tmp_path):
+def test_journal_from_an_older_version_still_renders_the_log_and_election_tabs(browser, tmp_path):
     with tab(browser, exported(real("kill-3.jsonl"), tmp_path)) as page:
         press(page, *" " * 4)
         expect(page.locator(".tally")).to_have_text("2 of 3")
@@ -65,7 +65,7 @@ def test_journal_of_an_earlier_version_has_a_log_and_an_election(browser, tmp_pa
         assert shown["rows"]["s2"][str(shown["commit"])] == 2
 
 
-def test_checker_journal_opens_with_its_lanes(browser, tmp_path):
+def test_journal_without_a_cluster_opens_as_a_sequence_diagram(browser, tmp_path):
     with tab(browser, exported([sent("client", "broker", "login", "m1", 0.0)], tmp_path)) as page:
         expect(page.locator("h1")).to_have_text("This recording has messages, but no cluster.")
         expect(page.locator(".paper img")).to_be_visible()

@@ -36,7 +36,7 @@ def test_only_a_large_journal_is_loaded_with_a_preview(tmp_path):
         assert read_beginning(path) == []
 
 
-def test_page_switches_from_the_preview_to_the_whole_journal(browser):
+def test_web_interface_switches_from_the_preview_to_the_whole_journal(browser):
     server, address = serve_recording(tapped()[:-3], LOOPBACK, 0, "beginning")
     try:
         with tab(browser, address) as page:

@@ -75,12 +75,12 @@ def shown():
         page.close()
 
 
-def test_cluster_without_a_page_explains_how_to_get_one():
+def test_cluster_without_a_web_interface_explains_how_to_start_one():
     with running(plan(servers=1)) as bare, pytest.raises(RefusedError, match="coreto up"):
         ControlClient(bare.folder.control).ask(ShowPage())
 
 
-def test_page_that_crashes_again_and_again_is_closed(monkeypatch):
+def test_web_interface_that_crashes_repeatedly_is_not_restarted_again(monkeypatch):
     monkeypatch.setattr(
         "coreto.launcher.supervision.spawn.program", lambda: [sys.executable, "-c", "raise SystemExit(3)"]
     )
@@ -96,7 +96,7 @@ def test_page_that_crashes_again_and_again_is_closed(monkeypatch):
             ControlClient(bare.folder.control).ask(ShowPage())
 
 
-def test_prompt_can_request_the_address_of_the_page(shown, monkeypatch):
+def test_prompt_can_request_the_url_of_the_web_interface(shown, monkeypatch):
     opened: list[str] = []
     monkeypatch.setattr("coreto.page.hosting.live_page.open_browser", opened.append)
     assert shown.control.ask(ShowPage())["address"] == shown.address
@@ -120,7 +120,7 @@ def _share(shown):
         assert answer["screens"].startswith(answer["phones"].partition("phone#")[0])
 
 
-def test_first_browser_gets_the_events_since_the_start_even_after_a_crash_of_the_page(shown):
+def test_browser_gets_all_events_since_startup_even_after_the_web_server_crashes(shown):
     def names():
         return {told["event"]["event"] for told in shown.first_frame()["told"]}
 
@@ -141,7 +141,7 @@ def test_web_port_accepts_connections_early_and_is_freed_if_startup_fails():
     assert not accepts(base + PAGE)
 
 
-def test_service_serves_the_page_on_another_port_if_its_own_is_busy(new_cluster):
+def test_web_interface_uses_another_port_if_its_default_is_busy(new_cluster):
     base = free_base_port()
     with socket.create_server(("127.0.0.1", base + PAGE)):
         cluster = new_cluster(base_port=base)

@@ -30,7 +30,7 @@ def test_lesson_can_be_completed(browser):
 
 @pytest.mark.parametrize("name", LESSONS)
 @pytest.mark.release("ten lessons on ten clusters; CI runs one")
-def test_lesson_by_mouse_explains_each_wrong_answer_on_readable_screens(name, browser):
+def test_lesson_can_be_completed_by_mouse_and_explains_each_wrong_answer(name, browser):
     take_alone(browser, name, by_keyboard=False, looks=True)
 
 
@@ -41,7 +41,7 @@ def test_lesson_and_its_challenge_can_be_finished_by_keyboard(name, browser):
 
 
 @pytest.mark.nightly("a further way into a lesson, on a cluster of its own")
-def test_start_screen_opens_lesson_1_and_later_resumes_at_the_last_card(browser):
+def test_start_screen_offers_the_first_lesson_and_later_resumes_where_the_user_stopped(browser):
     first, second = LESSONS["first-chat"], LESSONS["failover"]
     with shown_cluster() as cluster, windows(browser) as window:
         learner = LoneLearner(window(cluster.address, PROJECTOR), by_keyboard=False)

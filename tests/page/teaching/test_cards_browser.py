@@ -17,7 +17,7 @@ from tests.support.students import noisy_class
 pytestmark = pytest.mark.timeout(600)
 
 
-def test_every_card_picture_and_claim_has_a_check():
+def test_every_lesson_card_is_covered_by_display_and_outcome_checks():
     run = Run(SimpleNamespace(voters=["s1", "s2", "s3"], learners=[], journal=None))
     cards = {(name, number): card for name, lesson in LESSONS.items() for number, card in enumerate(lesson.cards)}
     assert {place for place, card in cards.items() if card.lens != "learn"} <= set(run.pictures()) <= set(cards)
@@ -27,13 +27,13 @@ def test_every_card_picture_and_claim_has_a_check():
 
 @pytest.mark.nightly("a cluster and a class for each lesson; CI takes one lesson in test_alone_browser.py")
 @pytest.mark.parametrize("name", LESSONS)
-def test_each_card_keeps_its_picture_while_twenty_students_chat_and_vote(name, browser, tmp_path):
+def test_lesson_cards_display_correctly_while_twenty_students_chat_and_vote(name, browser, tmp_path):
     with lesson_room(tmp_path) as room, noisy_class(room.phones) as students, windows(browser) as window:
         give_lesson(name, room, window(room.cluster.address, PROJECTOR), students)
 
 
 @pytest.mark.nightly("a variant of one card, on a cluster of its own")
-def test_clock_ordered_chat_shows_an_overtaken_message_after_a_page_of_skewed_ones(browser):
+def test_chat_sorted_by_wall_clock_shows_an_earlier_message_after_many_backdated_ones(browser):
     with taught_cluster() as (cluster, _address), Client(cluster.broker) as client, windows(browser) as window:
         client.login("ana")
         client.create_channel("geral")
@@ -52,7 +52,7 @@ def test_clock_ordered_chat_shows_an_overtaken_message_after_a_page_of_skewed_on
         expect(page.locator(".chat-said .chat-text").last).to_have_text("on time")
 
 
-def test_web_learning_path_matches_the_terminal_and_a_lesson_ends_with_a_request_pending(browser):
+def test_web_interface_lists_the_same_lessons_as_the_terminal(browser):
     with taught_cluster() as (cluster, _address), windows(browser) as window:
         prof = window(cluster.address, PROJECTOR)
         page = prof.page

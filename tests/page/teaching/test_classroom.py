@@ -18,7 +18,7 @@ pytestmark = pytest.mark.processes
 PAGES = documents()
 
 
-def test_cards_match_in_both_languages_and_the_printed_sheet():
+def test_lesson_cards_match_across_languages_and_the_printed_worksheet():
     def deeds(c):
         action = [line if line.startswith("/") else "a message" for line in c.action]
         return len(c.choices), c.answer, action, c.lens, c.shown, c.moves, c.script, c.facts, c.before, len(c.steps)
@@ -35,13 +35,13 @@ def test_cards_match_in_both_languages_and_the_printed_sheet():
     assert len(shape("en")) == 10
 
 
-def test_every_follow_up_in_a_plan_is_listed_under_its_lesson():
+def test_every_follow_up_activity_is_listed_under_its_lesson():
     parts = {step.name: step.part for step in steps("en")}
     for lesson in lessons(PAGES, "en"):
         assert [parts.get(name) for name in lesson.further] == [lesson.title] * len(lesson.further)
 
 
-def test_one_computer_cannot_stuff_the_vote_and_several_cannot_lock_a_phone_out():
+def test_lesson_poll_limits_votes_per_computer_and_keeps_room_for_new_phones():
     cast = Votes()
     assert sum(cast.cast(f"0 {number}", "10.0.0.0", 0) for number in range(VOTERS_MAX)) == ADDRESS_VOTERS_MAX
     for address in range(1, 8):
@@ -53,7 +53,7 @@ def test_one_computer_cannot_stuff_the_vote_and_several_cannot_lock_a_phone_out(
     assert cast.counts(2, is_one_each=True) == [8, 40]
 
 
-def test_card_keeps_its_messages_when_the_teacher_goes_back_to_it(tmp_path):
+def test_lesson_card_keeps_its_messages_when_the_teacher_returns_to_it(tmp_path):
     site = Site(parts=[Classroom(tmp_path)])
 
     def show(card, **more):
@@ -71,7 +71,7 @@ def test_card_keeps_its_messages_when_the_teacher_goes_back_to_it(tmp_path):
         site.server.stop()
 
 
-def test_only_the_teacher_presents_and_phones_learn_the_answer_when_the_vote_has_closed(monkeypatch, tmp_path):
+def test_only_the_teacher_can_present_and_phones_see_the_answer_only_after_voting_closes(monkeypatch, tmp_path):
     monkeypatch.setattr(votes, "VOTERS_MAX", 2)
     room = Classroom(tmp_path)
     site = Site(parts=[room])

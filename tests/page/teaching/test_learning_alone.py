@@ -13,7 +13,7 @@ CARD = "# Title\n\n### Which?\n\n- A: This\n- B: That\n\n{}\n\n**Answer A · Log
 
 
 @pytest.mark.parametrize("lesson", [*OURS["en"], *OURS["pt"]], ids=lambda lesson: lesson.name)
-def test_our_lesson_explains_every_wrong_choice_and_ends_with_summary_challenge_and_code(lesson):
+def test_built_in_lessons_explain_every_wrong_answer_and_have_a_summary_and_a_challenge(lesson):
     for card in (card for card in lesson.cards if card.choices):
         assert card.explanation
         assert [place for place, reason in enumerate(card.reasons) if not reason] == [card.answer]
@@ -24,7 +24,7 @@ def test_our_lesson_explains_every_wrong_choice_and_ends_with_summary_challenge_
     assert max(map(len, lines)) <= 105, "the code fits a screen of 1280 x 720"
 
 
-def test_english_and_portuguese_cards_send_different_messages():
+def test_lesson_example_messages_differ_between_english_and_portuguese():
     en, pt = (
         {line for lesson in ours for card in (*lesson.cards, lesson.challenge) for line in card.action}
         for ours in OURS.values()
@@ -41,7 +41,7 @@ def test_english_and_portuguese_cards_send_different_messages():
         ("<!-- lesson format 2 -->\n", "", "**Why not B?** Because.", 3),
     ],
 )
-def test_file_for_a_newer_format_reports_the_missing_format_line(first_line, before, after, needed):
+def test_lesson_using_newer_features_warns_if_its_format_header_is_missing(first_line, before, after, needed):
     ((_line, warning),) = read_plan("a.md", first_line + CARD.format(before, after)).warnings
     assert f"<!-- lesson format {needed} -->" in warning
     assert read_plan("a.md", f"<!-- lesson format {needed} -->\n{CARD.format(before, after)}").warnings == ()
@@ -57,7 +57,7 @@ def test_file_for_a_newer_format_reports_the_missing_format_line(first_line, bef
         ("# What you learned\n\n- Much.", "needs a heading with `## `"),
     ],
 )
-def test_error_in_self_study_texts_is_reported(after, reason):
+def test_syntax_error_in_a_lessons_self_study_section_is_reported(after, reason):
     with pytest.raises(UnreadableError, match=reason):
         read_plan("a.md", "<!-- lesson format 3 -->\n" + CARD.format("", after))
 
@@ -119,7 +119,7 @@ Conta. [`has_quorum`](../../../app/coreto/core/consensus/tenure.py)
         (".py)", ".py)."),
     ],
 )
-def test_self_study_texts_tolerate_common_formatting(written, typed):
+def test_lesson_self_study_section_tolerates_common_formatting_variations(written, typed):
     assert written in ENDING
     lesson = read_plan("a.md", ENDING.replace(written, typed)).lesson
     assert (lesson.cards[0].why, lesson.cards[0].reasons) == ("Porque sim.", ("", "É outra.", "É outra."))
@@ -127,13 +127,13 @@ def test_self_study_texts_tolerate_common_formatting(written, typed):
     assert (lesson.code.name, lesson.terms[0].name) == ("has_quorum", "quórum")
 
 
-def test_challenge_without_a_format_reports_the_missing_format_line():
+def test_lesson_with_a_challenge_is_refused_without_a_format_header():
     with pytest.raises(UnreadableError, match="to use a challenge, the first line must be `<!-- lesson format 3 -->`"):
         read_plan("a.md", ENDING.partition("\n")[2])
 
 
 @pytest.mark.parametrize("before", [None, b"", b"{", b'{"format":1,"card":-1}'])
-def test_bookmark_survives_a_restart_even_if_its_file_was_damaged(tmp_path, before):
+def test_lesson_progress_is_saved_even_if_the_progress_file_was_corrupt(tmp_path, before):
     if before is not None:
         (tmp_path / FILE_NAME).write_bytes(before)
     ProgressFile(tmp_path).note("bully", 7, is_finished=True, is_solved=True)
@@ -141,7 +141,7 @@ def test_bookmark_survives_a_restart_even_if_its_file_was_damaged(tmp_path, befo
     assert ProgressFile(tmp_path).read() == Progress(1, "clocks", 2, ("bully",), ("bully",))
 
 
-def test_bookmark_of_a_newer_version_is_left_alone(tmp_path):
+def test_progress_file_from_a_newer_version_is_not_overwritten(tmp_path):
     (file := tmp_path / FILE_NAME).write_bytes(b'{"format":2}')
     ProgressFile(tmp_path).note("bully", 1, is_finished=False, is_solved=False)
     assert file.read_bytes() == b'{"format":2}'

@@ -48,7 +48,7 @@ def as_notepad_saves(text):
 
 
 @pytest.mark.nightly("a second lesson in the browser; CI takes a shipped one, and reads own lessons")
-def test_notepad_lesson_runs_with_two_phones_and_exports_its_votes_as_a_table(browser):
+def test_lesson_saved_in_notepad_can_be_uploaded_and_its_votes_exported_as_csv(browser):
     with taught_cluster() as (cluster, address), windows(browser) as window:
         prof = window(cluster.address, PROJECTOR)
         ana, nameless = window(address).enter("ana"), window(address)
@@ -98,7 +98,7 @@ def test_notepad_lesson_runs_with_two_phones_and_exports_its_votes_as_a_table(br
 
 
 @pytest.mark.nightly("a further lesson of a teacher, on a cluster of its own")
-def test_planted_wrong_answer_is_not_announced_and_the_card_can_be_tried_again_or_skipped(browser):
+def test_lesson_card_with_an_unexpected_outcome_can_be_retried_or_skipped(browser):
     planted = documents()["en/lessons/failover.md"].replace(b"Answer B", b"Answer A").replace(b"{critical}  ", b"s4  ")
     planted = planted.replace(b"Why not A", b"Why not B")
     with taught_cluster() as (cluster, address), windows(browser) as window:
@@ -146,7 +146,7 @@ def test_planted_wrong_answer_is_not_announced_and_the_card_can_be_tried_again_o
 
 
 @pytest.mark.nightly("a further lesson of a teacher, on a cluster of its own")
-def test_retrying_a_card_resets_the_clocks(browser):
+def test_retrying_a_lesson_card_resets_skewed_clocks(browser):
     plan = "<!-- lesson format 2 -->\n# T\n### Jump\n```\n> /skew {servers} -9s\n```\n"
     plan += "```check\nstored\n```\n**Clocks.** So."
     are_ahead = (

@@ -38,7 +38,7 @@ def read(tmp_path, content):
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_example_of_the_manual_is_a_lesson(tmp_path, language):
+def test_example_lesson_in_the_manual_parses_correctly(tmp_path, language):
     first, second = read(tmp_path, example(language)).cards
     assert (first.answer, first.action[0], first.lens, second.action) == (
         0,
@@ -49,7 +49,7 @@ def test_example_of_the_manual_is_a_lesson(tmp_path, language):
 
 
 @pytest.mark.parametrize("path", [path for path in PAGES if re.fullmatch(r"../lessons/(?!README).+\.md", path)])
-def test_every_built_in_plan_is_a_valid_custom_lesson(tmp_path, path):
+def test_every_built_in_lesson_also_loads_as_a_custom_lesson(tmp_path, path):
     assert read(tmp_path, PAGES[path]) == read_plan("aula.md", PAGES[path].decode()).lesson
 
 
@@ -139,7 +139,7 @@ def test_non_lesson_file_is_refused_with_a_reason(tmp_path, content, cause):
         read(tmp_path, content)
 
 
-def test_folder_lists_valid_lessons_and_errors_and_a_bad_upload_replaces_nothing(tmp_path, monkeypatch):
+def test_invalid_lesson_upload_does_not_replace_an_existing_lesson(tmp_path, monkeypatch):
     own = OwnLessons(tmp_path / "lessons")
     assert own.read() == ([], [])
     names = [own.add(name, PLAN.encode()) for name in ("aula10.md.txt", "../../aula2.md", "aula2.MD")]
@@ -156,7 +156,7 @@ def test_folder_lists_valid_lessons_and_errors_and_a_bad_upload_replaces_nothing
         own.add("more.md", PLAN.encode())
 
 
-def test_learn_prints_a_files_cards_or_its_error(tmp_path):
+def test_learn_command_prints_the_cards_of_a_lesson_file_or_its_syntax_error(tmp_path):
     (file := tmp_path / "aula.md").write_text(PLAN.replace("Sim", "Sim\x1b[2J"), "utf-8")
     shown = run("learn", file, "--lang", "en").stdout
     assert "✓ A: Sim" in shown
@@ -168,7 +168,7 @@ def test_learn_prints_a_files_cards_or_its_error(tmp_path):
 
 
 @pytest.mark.parametrize("start", ["", "- ", "1. ", "- **a?** ", "a) ", "#### ", "| ", "> ", "<!-- "])
-def test_line_added_anywhere_is_shown_to_the_class_or_listed_as_a_note_or_refused(start):
+def test_lesson_parser_never_silently_drops_a_line(start):
     lines, accepted = PLAN.split("\n"), 0
     for place in range(1, len(lines) + 1):
         try:
@@ -196,22 +196,22 @@ def with_line(line):
         ("/partition {coordinator} | {voters}", "in both groups"),
     ],
 )
-def test_line_that_the_cluster_would_refuse_is_reported_before_the_start(line, cause):
+def test_lesson_command_that_the_cluster_would_refuse_is_reported_in_advance(line, cause):
     (found,) = obstacles(with_line(line), USUAL_PROGRAMS, 3)
     assert re.match(f"line 12: .*{cause}", found)
 
 
 @pytest.mark.parametrize("line", ["/kill lab-02", "/kill coordinator", "/restart all", "/drop clients broker 5%"])
-def test_line_that_the_cluster_accepts_does_not_block_the_start(line):
+def test_valid_lesson_command_passes_the_pre_start_validation(line):
     assert obstacles(with_line(line), (*USUAL_PROGRAMS, "lab-02"), 3) == []
 
 
-def test_roles_without_a_format_line_suggest_adding_it():
+def test_lesson_using_role_placeholders_without_a_format_header_gets_a_hint():
     plan = read_plan("aula.md", PLAN.partition("\n")[2])
     assert "lesson format 2" in obstacles(plan, USUAL_PROGRAMS, 3)[0]
 
 
-def test_built_in_lessons_work_with_any_three_voters_or_with_one_if_fault_free():
+def test_built_in_lessons_run_on_three_voters_and_fault_free_ones_on_a_single_voter():
     ours = plans(PAGES, "en")
     assert [obstacles(plan, ("a", "b", "c", "broker", "proxy"), 3) for plan in ours] == [[]] * 10
     alone = [plan.lesson.name for plan in ours if not obstacles(plan, ("a", "broker", "proxy"), 1)]
@@ -229,13 +229,13 @@ def test_built_in_lessons_work_with_any_three_voters_or_with_one_if_fault_free()
         ("{#voters}: {voters}, `{code}`", ["3: s1, s2 and s3, `{code}`"]),
     ],
 )
-def test_roles_in_an_action_resolve_to_server_names(line, typed):
+def test_role_placeholders_in_lesson_commands_resolve_to_server_names(line, typed):
     card = with_line(line).lesson.cards[0]
     assert list(card_with_names(card, DEFAULT_SERVERS_BY_ROLE).action[:-1]) == typed
     assert vacant_roles(card, DEFAULT_SERVERS_BY_ROLE) == []
 
 
-def test_learn_refuses_a_server_that_the_cluster_lacks_and_lists_the_notes(tmp_path, run_cli):
+def test_learn_command_rejects_a_lesson_that_names_an_unknown_server(tmp_path, run_cli):
     (file := tmp_path / "aula.md").write_text(PLAN, "utf-8")
     assert "line 23: Qualquer outro" in run_cli("learn", file, "--data", tmp_path, "--lang", "en").stdout
     file.write_text(PLAN.replace("/kill {follower}", "/kill s4"), "utf-8")

@@ -68,7 +68,9 @@ def questions(page, folder, *, has_phones, lesson_count=None):
     [(TIGHTEST, 2), *(pytest.param(screen, None, marks=FURTHER) for screen in SCREENS)],
     ids=str,
 )
-def test_every_question_shows_all_its_choices_and_no_red_verdict(browser, tmp_path, screen, lesson_count, has_phones):
+def test_projected_questions_show_all_choices_and_hide_the_cluster_health(
+    browser, tmp_path, screen, lesson_count, has_phones
+):
     choices = ".lesson-bars li" if has_phones else ".lesson-choice"
     clipped = {}
     with replaying_tab(browser, screen, device_scale_factor=0.25) as page:

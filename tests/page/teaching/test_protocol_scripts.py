@@ -54,11 +54,11 @@ def test_lesson_ends_with_a_violation_if_its_protocol_rule_is_removed():
         json.dumps({"lang": "en", "lesson": NAME, "moves": [NEXT] * (MOVES_MAX + 1)}).encode(),
     ],
 )
-def test_invalid_request_gets_an_error(raw):
+def test_invalid_request_to_the_script_player_gets_an_error(raw):
     assert answer(KNOWN, raw)["error"]
 
 
-def test_step_that_takes_too_long_is_stopped_and_the_next_one_succeeds(monkeypatch):
+def test_script_player_aborts_a_slow_step_and_still_serves_the_next_request(monkeypatch):
     asked = ScriptRequest("en", NAME, (NEXT,))
     playing = ProtocolScripts()
     try:
@@ -76,26 +76,26 @@ def figure_8(*moves, **more):
 
 
 @pytest.mark.parametrize(("lacks_rule", "commit", "says"), [(False, 1, "does not commit"), (True, 3, "and commits it")])
-def test_text_of_figure_8_agrees_with_the_commit_index(lacks_rule, commit, says):
+def test_raft_figure_8_narration_matches_the_commit_index(lacks_rule, commit, says):
     (chapter,) = [chapter for chapter in figure_8(NEXT)["chapters"] if "4 of 5" in chapter["title"]]
     played = figure_8(*[NEXT] * chapter["end"], lacks_rule=lacks_rule)
     assert played["steps"][-1]["servers"][0]["commit"] == commit
     assert says in played["story"]
 
 
-def test_figure_8_ends_with_what_was_lost_and_why():
+def test_raft_figure_8_lesson_ends_by_explaining_the_lost_entry():
     assert "That is legal" in figure_8(END)["story"]
     without = figure_8(END, lacks_rule=True)["story"]
     assert "s1 had committed x" in without
     assert "legal" not in without
 
 
-def test_lesson_text_is_omitted_after_a_player_move():
+def test_lesson_narration_is_hidden_once_the_user_deviates_from_the_script():
     assert ask(NEXT, NEXT)["story"]
     assert ask(NEXT, NEXT, "crash s1")["story"] == ""
     assert not any(step["story"] for step in ask(NEXT, NEXT, "tick 0.01", NEXT, NEXT, NEXT)["steps"][2:])
 
 
-def test_lesson_text_is_omitted_where_removing_the_rule_changes_the_run():
+def test_lesson_narration_is_hidden_where_disabling_the_protocol_rule_changes_the_outcome():
     assert ask(NEXT, lacks_rule=True)["story"] == ask(NEXT)["story"] != ""
     assert ask(END, lacks_rule=True)["story"] == ""

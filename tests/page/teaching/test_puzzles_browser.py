@@ -48,7 +48,7 @@ def test_each_puzzle_is_solved_by_mouse_and_by_keys_and_is_remembered(browser, s
 
 
 @pytest.mark.nightly("a second game; CI makes moves in a puzzle, and reloads a socket challenge")
-def test_game_survives_undo_reload_and_language_change_and_can_replay_the_solution(browser, shown):
+def test_puzzle_keeps_its_state_across_undo_reload_and_language_change(browser, shown):
     puzzle = puzzles()["pizza-twice"]
     with tab(browser, shown.address) as page:
         open_puzzle(page, puzzle.name)
@@ -79,7 +79,7 @@ def test_key_press_renders_immediately_while_cluster_updates_wait_for_a_frame(br
 
 
 @pytest.mark.nightly("a further puzzle, on a further screen")
-def test_win_is_visible_on_a_phone_and_the_message_survives_with_the_rule_on(browser, shown):
+def test_solved_puzzle_fits_a_phone_and_can_be_replayed_with_the_safety_rule_enabled(browser, shown):
     puzzle = puzzles()["pizza-twice"]
     with tab(browser, shown.address, reduced_motion="reduce") as page:
         open_puzzle(page, puzzle.name)
@@ -111,7 +111,7 @@ def test_puzzle_opens_beside_its_lesson_and_back_returns_to_the_previous_tab(bro
         expect(page.locator("[data-tab=overview]")).to_have_attribute("aria-current", "page")
 
 
-def test_moves_of_a_socket_challenge_survive_a_reload(browser, shown):
+def test_request_reply_challenge_keeps_its_progress_after_a_reload(browser, shown):
     with tab(browser, shown.address) as page:
         page.click("[data-tab=learn]")
         page.click("[data-lesson=request-reply] > .primary")

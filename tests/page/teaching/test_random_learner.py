@@ -41,12 +41,12 @@ def cluster():
         yield running
 
 
-def test_random_learner_meets_no_problem(browser, cluster):
+def test_random_clicks_through_lessons_cause_no_errors(browser, cluster):
     moves, problems = learn_at_random(browser, cluster, SEED)
     assert problems == [], moves
 
 
-def test_url_opens_a_lesson_and_a_challenge_counts_terminal_actions(browser, cluster):
+def test_lesson_opens_from_a_url_and_its_challenge_can_be_solved_from_a_terminal(browser, cluster):
     (cluster.folder / "lessons").mkdir(exist_ok=True)
     (cluster.folder / "lessons/refusal.md").write_text(REFUSAL, "utf-8")
     with windows(browser) as window, Client(cluster.broker) as terminal:

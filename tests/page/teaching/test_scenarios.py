@@ -19,7 +19,7 @@ def test_every_question_of_the_guide_has_an_answer(language):
     assert [entry["name"] for entry in scenarios if len(entry["answers"]) != len(entry["questions"])] == []
 
 
-def test_scenario_on_the_page_shows_its_cluster_and_then_the_verdict(tmp_path):
+def test_scenario_process_streams_cluster_events_and_a_verdict(tmp_path):
     scenario = ScenarioProcess("first-election", "en", tmp_path)
     try:
         found: list[Event] = []

@@ -57,7 +57,7 @@ def disks_of(cluster, scratch):
     return disks
 
 
-def test_three_steps_lead_from_a_message_to_an_election_and_the_log_matches_the_disks(page, shown, tmp_path):
+def test_guided_tour_goes_from_a_message_to_an_election_and_the_log_tab_matches_the_disks(page, shown, tmp_path):
     assert "k=" not in page.url
     page.get_by_label("Your name").fill("ana")
     page.get_by_label("Your message").fill("<b>oi</b>")
@@ -108,7 +108,7 @@ def draw_line_below_s1(page):
     return is_drawn
 
 
-def test_drawing_a_line_across_the_stage_cuts_the_network_and_roles_have_menus(page):
+def test_drawing_a_line_across_the_network_diagram_creates_a_partition(page):
     press(page, "s")
     wait_until(lambda: draw_line_below_s1(page), "a line is drawn", SECONDS)
     expect(page.locator("button.fault")).to_have_count(2)
@@ -135,7 +135,7 @@ def test_drawing_a_line_across_the_stage_cuts_the_network_and_roles_have_menus(p
 
 
 @pytest.mark.nightly("a second lesson in the browser; CI takes one to its end")
-def test_figure_8_plays_with_and_without_its_rule_and_no_branch_gets_stuck(page):
+def test_raft_figure_8_can_be_played_with_the_commit_rule_on_or_off(page):
     press(page, "g")
     page.click("[data-lesson=two-coordinators] summary")
     expect(page.get_by_role("button", name="Figure 8")).to_be_visible()

@@ -31,7 +31,7 @@ def numbers(lines):
     return [json.loads(line)["number"] for part in iter(lines.__next__, b"") for line in part.splitlines()]
 
 
-def test_slow_browser_misses_only_old_frames_without_events():
+def test_slow_browser_skips_only_old_timeline_frames_that_have_no_events():
     feed = Feed()
     feed.add(frame(1))
     lines = feed.read()
@@ -41,7 +41,7 @@ def test_slow_browser_misses_only_old_frames_without_events():
     assert numbers(lines) == [50, *range(102 - BEHIND_MAX, 102)]
 
 
-def test_old_frames_without_events_are_sent_only_to_the_teacher():
+def test_only_the_teachers_browser_receives_old_timeline_frames_that_have_no_events():
     feed, last = Feed(), RECENT_FRAMES + 5 * BLOCK_FRAMES
     for number in range(1, last + 1):
         feed.add(frame(number, *([decided(1)] if number == 50 else [])))
@@ -70,7 +70,7 @@ def test_older_frames_are_compressed():
         tracemalloc.stop()
 
 
-def test_new_browser_gets_the_latest_event_about_each_role_from_before_its_first_frame(monkeypatch):
+def test_new_browser_gets_each_roles_last_event_from_the_discarded_history(monkeypatch):
     """Later events would make the past in the web interface false."""
     monkeypatch.setattr("coreto.page.timeline.feed.BLOCKS_MAX", 2)
     feed, decisions = Feed(), {1: 1, 2: 2, 150: 3}
@@ -83,7 +83,7 @@ def test_new_browser_gets_the_latest_event_about_each_role_from_before_its_first
     assert min(numbers(feed.read())) == 150
 
 
-def test_new_browser_gets_all_tap_findings_and_guesses_that_still_hold(monkeypatch):
+def test_new_browser_gets_every_traffic_analysis_finding_that_is_still_valid(monkeypatch):
     monkeypatch.setattr("coreto.page.timeline.feed.BLOCKS_MAX", 1)
     tap = {"role": "tap", "lane": "tap"}
     findings = [Found(**tap, finding="unresolved", key=key, fields={"host": key, "wanted": "x"}) for key in "abc"]
@@ -150,7 +150,7 @@ def test_outdated_health_check_is_not_sent_to_browsers():
     assert b'"measured"' in next(reader)
 
 
-def test_late_browser_gets_each_check_that_has_changed_the_state():
+def test_newly_connected_browser_gets_every_health_check_that_changed_the_state():
     feed = Feed()
     for number in range(RECENT_FRAMES + 10):
         feed.measure(measurement_of(ClusterState("electing" if number == 3 else "silent"), float(number)))

@@ -77,7 +77,7 @@ def test_message_does_not_count_as_lost_if_its_receiver_reports_no_events(frames
     assert frames.frame([], 1.0 + 2 * LOST_SECONDS).ways == []
 
 
-def test_frame_describes_each_event_in_both_languages(frames):
+def test_timeline_frame_describes_each_event_in_both_languages(frames):
     event = RoleChanged(role="server", lane="s1", name="s1", state="coordinator", epoch=3, reason="noop_committed")
     (told,) = frames.frame([event], 1.1).told
     assert told.event["epoch"] == 3
@@ -90,7 +90,7 @@ def test_frame_contains_the_index_of_the_last_entry_applied_by_a_server(frames):
     assert frames.frame([event], 1.1).applied == {"s1": 7}
 
 
-def test_frames_are_created_only_for_times_with_events():
+def test_timeline_frames_are_created_only_for_times_with_events():
     rounds = [
         ClockRound(role="server", lane="s1", name="s1", epoch=1, round=1, agreed=True, clocks=(), time=time)
         for time in (5.0, 5.05, 60.0)
@@ -116,7 +116,7 @@ def test_heartbeats_are_counted_apart_from_entries_and_are_not_listed_as_deliver
     assert [delivery.kind for delivery in frame.deliveries] == ["append", "ack"]
 
 
-def test_message_that_a_tapped_proxy_passes_on_is_delivered_from_its_author(frames):
+def test_captured_message_forwarded_by_a_proxy_is_attributed_to_its_original_sender(frames):
     first = sent(1, to="proxy", kind="publish", pattern="publication", stamp=9)
     second = Sent(role="proxy", lane="proxy", peer="bot", kind="publish", message="m2", time=1.02, stamp=9,
                   pattern="publication", forwarded=True, cause="m1")  # fmt: skip
@@ -128,7 +128,7 @@ def log_changed(time, **more):
     return LogChanged(role="server", lane="s1", name="s1", last=1, time=time, **more)
 
 
-def test_logs_from_before_the_first_browser_reach_it_and_are_repeated_for_later_ones():
+def test_log_state_reports_are_resent_periodically_for_newly_connected_browsers():
     queue, frames = EventQueue(), FrameBuilder(repeats=True)
     listed, latest = log_changed(1.0, entries=(LoggedEntry(1, "s1", 5, "noop"),)), log_changed(3.0, commit=1)
     for event in (listed, log_changed(2.0, durable=1), sent(1), latest):

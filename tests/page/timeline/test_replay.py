@@ -23,7 +23,7 @@ def exported(path, capsys, *flags):
     return [line for line in lines if "ways" in line], printed.err
 
 
-def test_frames_in_many_blocks_are_exported_and_served_whole(monkeypatch, capsys):
+def test_journal_split_into_many_blocks_is_exported_and_served_completely(monkeypatch, capsys):
     expected, said = exported(JOURNAL, capsys)
     as_if_large(monkeypatch)
     monkeypatch.setattr(replay, "BLOCK_BYTES", 5000)
@@ -38,7 +38,7 @@ def test_frames_in_many_blocks_are_exported_and_served_whole(monkeypatch, capsys
     assert sum(len(line["told"]) for line in lines[1:]) == sum(len(frame["told"]) for frame in expected)
 
 
-def test_journal_too_long_for_a_browser_keeps_state_events_and_timers_and_says_so(tmp_path, monkeypatch, capsys):
+def test_oversized_journal_is_trimmed_with_a_warning_but_keeps_state_events(tmp_path, monkeypatch, capsys):
     path, begun = tmp_path / "long.jsonl", 1.8e9
     journal = JournalFile(path, header("up"), pytest.fail)
     journal.record(TimerSet(role="server", lane="s1", name="s1", timer="heartbeat", seconds=1.0, time=begun))
@@ -58,7 +58,7 @@ def test_journal_too_long_for_a_browser_keeps_state_events_and_timers_and_says_s
     assert (len(earlier), said) == (2 + 63, "")
 
 
-def test_old_journal_frames_limit_log_reports_and_keep_the_last_one_complete():
+def test_timeline_frame_thins_out_log_reports_but_keeps_the_last_one():
     events = [
         Applied(role="server", lane="s1", name="s1", first=n, entries=(AppliedEntry(0, n, "publish"),), time=n / 1e4)
         for n in range(1, 101)
@@ -68,7 +68,7 @@ def test_old_journal_frames_limit_log_reports_and_keep_the_last_one_complete():
     assert [entry.stamp for entry in reports[-1].entries] == list(range(89, 101))
 
 
-def test_plots_of_a_large_journal_need_fewer_readings_and_have_the_same_totals(monkeypatch):
+def test_plots_of_a_large_journal_are_downsampled_without_changing_the_totals(monkeypatch):
     events = read_journal(JOURNAL)[1]
 
     def plotted():

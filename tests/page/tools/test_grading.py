@@ -89,7 +89,7 @@ def test_teacher_decisions_can_be_made_overruled_and_undone_and_survive_a_rerun(
             assert (out / "decisions.toml").read_text("utf-8") == "result = "
 
 
-def test_results_and_decisions_need_the_key_and_our_own_page(tmp_path):
+def test_grading_page_rejects_a_wrong_key_a_foreign_origin_and_invalid_decisions(tmp_path):
     out = saved(tmp_path / "out", small_class())
     with deciding(out) as address:
         place = urlsplit(address)
@@ -116,7 +116,7 @@ def test_results_and_decisions_need_the_key_and_our_own_page(tmp_path):
 
 
 @pytest.mark.nightly("a second journey of the teacher; CI has her decisions, and her corrections without a browser")
-def test_misread_protobuf_election_is_corrected_with_a_click_on_its_question(browser, tmp_path):
+def test_teacher_can_correct_a_misclassified_protobuf_message_with_one_click(browser, tmp_path):
     out = misread_class(tmp_path / "out")
     with closing(browser.new_page(viewport=LAPTOP)) as page, deciding(out) as address:
         page.goto(address)

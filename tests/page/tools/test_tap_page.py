@@ -64,7 +64,7 @@ def findings_card(browser, run_cli, tmp_path):
     assert troubles == []
 
 
-def test_page_has_the_findings_of_the_summary_in_its_order(findings_card):
+def test_web_interface_lists_the_same_findings_as_the_traffic_summary(findings_card):
     wire = Wire()
     for address in (ANA, BIA):
         wire.connect(address, "SUB", ALFA, "PUB")[0].send(b"\1" + HOSTILE.encode())
@@ -73,7 +73,7 @@ def test_page_has_the_findings_of_the_summary_in_its_order(findings_card):
     expect(card.locator("li")).to_have_text([f"{one.text} {one.cure}" for one in summary.findings])
 
 
-def test_page_counts_what_the_summary_counts(findings_card):
+def test_web_interface_shows_the_same_counts_as_the_traffic_summary(findings_card):
     summary, card = findings_card(System().chat().wire)
     assert summary.examined["subscriptions"] == 4
     for sort in ("replies", "subscriptions", "publications", "heartbeats"):
@@ -81,7 +81,7 @@ def test_page_counts_what_the_summary_counts(findings_card):
 
 
 @pytest.mark.nightly("a second tap in containers; CI taps in the terminal, and draws the pages of captures")
-def test_clicks_inject_faults_into_a_project_and_its_page_can_be_exported(engine, browser, tmp_path):
+def test_web_interface_can_inject_faults_into_a_student_project_and_be_exported(engine, browser, tmp_path):
     troubles = []
     with Tapping(shutil.copytree(PROJECT, tmp_path / "project"), tmp_path) as tap:
         address = tap.address()

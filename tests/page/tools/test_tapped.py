@@ -20,7 +20,7 @@ def received(news):
     return [row[0] for part in parts for row in json.loads(part)["tapped"]["lines"]]
 
 
-def test_browser_gets_each_line_once_and_a_late_one_the_latest(monkeypatch):
+def test_browser_gets_each_container_log_line_once_and_a_late_browser_only_recent_lines(monkeypatch):
     monkeypatch.setattr(tapped_details, "BLOCK_BYTES", 100)
     monkeypatch.setattr(tapped_details, "BYTES_MAX", 1000)
     details, seen = TappedDetails(), []
@@ -35,11 +35,11 @@ def test_browser_gets_each_line_once_and_a_late_one_the_latest(monkeypatch):
     assert list(details.stream_updates(RouteCall("chat", "", {}))) == []
 
 
-def test_messages_of_our_own_cluster_are_not_kept():
+def test_captured_traffic_details_exclude_messages_of_the_built_in_cluster():
     assert TappedDetails([Sent(role="server", peer="s2", kind="append")]).lines() == []
 
 
-def test_spool_keeps_all_state_events_and_the_latest_traffic(monkeypatch):
+def test_event_spool_keeps_all_state_events_but_only_the_latest_traffic(monkeypatch):
     monkeypatch.setattr(spool, "TRAFFIC_MAX", 3)
     monkeypatch.setattr(spool, "BLOCK_BYTES", 150)
     kept, kill = Spool(), FaultChanged(role="cluster", fault="kill", target="s", time=0.5)
@@ -51,7 +51,7 @@ def test_spool_keeps_all_state_events_and_the_latest_traffic(monkeypatch):
     kept.close()
 
 
-def test_full_spool_ends_with_an_event_that_says_so():
+def test_full_event_spool_ends_with_a_journal_full_marker():
     kept = Spool(bytes_max=500)
     for number in range(100):
         kept.record(logged(number))

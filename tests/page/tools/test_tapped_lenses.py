@@ -24,7 +24,7 @@ def texts(page, selector):
     return [" ".join(text.split()) for text in page.locator(selector).all_text_contents()]
 
 
-def test_election_is_shown_call_by_call(browser, address):
+def test_election_tab_steps_through_a_captured_election_one_message_at_a_time(browser, address):
     with tab(browser, address) as page:
         press(page, "e")
         expect(page.locator("h1")).to_contain_text("names alfa as coordinator")
@@ -43,7 +43,7 @@ def test_election_is_shown_call_by_call(browser, address):
         expect(page.locator(".tap-message")).to_contain_text('"alfa"')
 
 
-def test_requests_for_the_time_are_shown_with_their_answers(browser, address):
+def test_clock_tab_shows_captured_time_requests_with_their_replies(browser, address):
     with tab(browser, address) as page:
         press(page, "c")
         expect(page.locator("h1")).to_have_text("≈ alfa asks beta for the time.")
@@ -63,7 +63,7 @@ def test_unknown_lamport_timestamp_is_not_drawn_as_zero(browser, address):
         assert texts(page, ".event.receive .value")[-2] == "?"
 
 
-def test_lost_copy_is_shown_and_texts_are_escaped(browser, address):
+def test_replication_tab_shows_a_message_that_did_not_reach_every_server(browser, address):
     with tab(browser, address) as page:
         page.locator("[data-tab=copies]").click()
         expect(page.locator("h1")).to_contain_text("Not seen to reach every server: 1 of 8")

@@ -30,7 +30,7 @@ def page_of(system, folder):
     return exported(events, folder)
 
 
-def test_findings_replace_the_healthy_label_and_no_line_crosses_any_of_25_containers(browser, tmp_path):
+def test_overview_of_25_containers_shows_findings_and_draws_no_line_through_a_container(browser, tmp_path):
     system = System().chat()
     system.request("ana", "beta", "history", answered=False)
     pairs = [(f"10.0.1.{number}", "REQ", BROKER, "ROUTER", 5555) for number in range(17)]
@@ -59,7 +59,7 @@ def test_findings_replace_the_healthy_label_and_no_line_crosses_any_of_25_contai
         assert [names for names in crossed if names] == []
 
 
-def test_page_without_a_finding_has_the_counts_of_the_summary(browser, tmp_path):
+def test_capture_without_findings_shows_how_much_traffic_was_examined(browser, tmp_path):
     system, events = System().chat(rounds=60), []
     system.announce("beta")
     (tmp_path / "run.pcap").write_bytes(pcap(system.wire.packets))
@@ -73,7 +73,7 @@ def test_page_without_a_finding_has_the_counts_of_the_summary(browser, tmp_path)
         expect(page.locator(".tap-examined p")).to_have_text([re.compile("^Examined"), re.compile("summary")])
 
 
-def test_page_names_what_the_traffic_does_not_show(browser, tmp_path):
+def test_web_interface_lists_the_features_not_observed_in_the_captured_traffic(browser, tmp_path):
     wire, events = Wire(), []
     near, far = wire.connect("10.0.0.1", "REQ", "10.0.0.2", "REP")
     near.send(b"", b"oi")

@@ -60,7 +60,7 @@ def stalled(site):
         may_resume.set()
 
 
-def test_bundle_is_built_and_compressed_once_for_all_phones(site, monkeypatch):
+def test_script_bundle_is_built_and_compressed_once_for_all_phones(site, monkeypatch):
     build, compress = Mock(wraps=bundle), Mock(wraps=gzip.compress)
     monkeypatch.setattr(view_routes, "bundle", build)
     monkeypatch.setattr(gzip, "compress", compress)
@@ -71,7 +71,7 @@ def test_bundle_is_built_and_compressed_once_for_all_phones(site, monkeypatch):
     assert {gzip.decompress(answer.body) for answer in answers} == {plain.body} == {bundle("phone.js").encode()}
 
 
-def test_connection_is_kept_while_its_reply_is_compressed(site, connect, monkeypatch):
+def test_connection_is_not_evicted_while_its_response_is_being_compressed(site, connect, monkeypatch):
     monkeypatch.setattr(connection_limit, "HOST_CONNECTIONS_MAX", 1)
     is_compressing, may_finish = threading.Event(), threading.Event()
     compress = web.Response._do_start_compression
@@ -108,7 +108,7 @@ def test_connection_is_kept_while_its_next_request_is_unread(site, connect, monk
     assert status_of(first) == 200
 
 
-def test_stall_of_the_server_does_not_count_against_a_new_connection(site, connect, monkeypatch):
+def test_web_server_stall_does_not_time_out_a_new_connection(site, connect, monkeypatch):
     monkeypatch.setattr(connection_limit, "HEAD_SECONDS", 1.0)
     connection = connect()
     assert site.ask("/phone").status == 200  # so the earlier connection has been accepted too

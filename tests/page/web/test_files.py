@@ -16,7 +16,7 @@ def test_page_is_small_enough_for_a_slow_network():
     assert packed(PHONE) <= PHONE_KB
 
 
-def test_every_file_is_loaded_by_a_page_and_is_served():
+def test_every_static_file_is_used_by_a_page_and_can_be_served():
     names = {file.relative_to(FILES).as_posix() for file in FILES.rglob("*.*")}
     only_types = {name for name in names if name.endswith(("ts", "types.js"))}
     counterexample = {*loaded_by("counterexample/main.js"), *loaded_by("counterexample.css")}
@@ -29,7 +29,7 @@ def test_model_modules_do_not_import_rendering_modules():
         assert {name.partition("/")[0] for name in loaded_by(f"model/{file.name}")} == {"model"}
 
 
-def test_phone_does_not_load_the_frame_or_its_tabs():
+def test_phone_client_does_not_load_the_dashboard_modules():
     assert {name.rpartition("/")[0] for name in PHONE} == {"", "base", "cards", "chat", "texts"}
     assert {name for name in PHONE if name.startswith("texts/")} == {
         f"texts/{one}.js" for one in ("ballot", "catalogue", "chat", "conditions", "names")

@@ -15,7 +15,7 @@ from tests.prompt.conftest import FakeChat
 pytestmark = pytest.mark.processes
 
 
-def test_only_the_three_keys_of_the_page_grant_access():
+def test_only_the_three_generated_keys_grant_web_access():
     keys = Keys()
     assert [keys.access_level_of(keys.key(right)) for right in ACCESS_LEVELS] == list(ACCESS_LEVELS)
     assert keys.access_level_of("") is keys.access_level_of("é") is None

@@ -37,13 +37,13 @@ def site():
 LINE = {"line": "/kill s3", "lang": "en", "number": "1"}
 
 
-def test_command_from_our_own_page_is_executed(site):
+def test_command_posted_from_the_same_origin_is_executed(site):
     answer = site.ask("/run", method="POST", body=LINE)
     assert (answer.status, json.loads(answer.body)) == (200, {"done": "/kill s3"})
 
 
 @needs_loopback_addresses
-def test_teachers_key_is_read_only_from_another_computer(site):
+def test_teacher_key_grants_only_read_access_from_a_remote_machine(site):
     assert site.ask("/run", method="POST", body=LINE, machine="127.0.0.9").status == 200
     assert site.people.lines[-1] == ("watch", "/kill s3", "127.0.0.9")
     body = {"name": "", "lang": "en"}
@@ -102,7 +102,7 @@ def test_refused_host_name_error_suggests_the_flag_that_allows_it(site):
     assert b"<" not in site.ask("/", Host="<b>").body
 
 
-def test_stream_for_a_proxy_that_speaks_http_1_0_is_plain_lines(site):
+def test_live_stream_is_not_chunked_for_an_http_1_0_proxy(site):
     request = (
         f"GET /live HTTP/1.0\r\nHost: {site.host}\r\n{KEY_HEADER}: {site.keys.watch}\r\n{TAB_HEADER}: {TAB}\r\n\r\n"
     )
@@ -114,7 +114,7 @@ def test_stream_for_a_proxy_that_speaks_http_1_0_is_plain_lines(site):
             assert [next(iter(json.loads(lines.readline()))) for _ in range(2)] == ["hello", "standing"]
 
 
-def test_typed_address_opens_the_chat_until_too_many_wrong_attempts():
+def test_short_url_redirects_to_the_chat_and_is_blocked_after_too_many_wrong_guesses():
     site = Site()
     try:
         answer = site.ask(f"/{site.keys.code.upper()}", **{KEY_HEADER: None})
@@ -140,11 +140,11 @@ def test_request_body_that_is_too_long_is_refused(site):
 @pytest.mark.parametrize(
     "path", ["/files/../server.py", "/files/..%2fserver.py", "/files/%2e%2e%5cserver.py", "/files/none.mjs", "/files/"]
 )
-def test_only_files_of_the_page_are_served(path, site):
+def test_web_server_returns_404_for_files_outside_the_web_interface(path, site):
     assert site.ask(path).status == 404
 
 
-def test_every_answer_forbids_scripts_and_frames_from_other_sites(site):
+def test_every_http_response_has_a_strict_content_security_policy(site):
     for answer in (site.ask("/"), site.ask("/files/main.js"), site.ask("/none"), site.ask("/", Host="evil.example")):
         policy = answer.headers["Content-Security-Policy"]
         assert "default-src 'none'" in policy
@@ -152,7 +152,7 @@ def test_every_answer_forbids_scripts_and_frames_from_other_sites(site):
         assert "Access-Control-Allow-Origin" not in answer.headers
 
 
-def test_page_file_contains_no_key(site):
+def test_served_html_contains_no_access_key(site):
     page = site.ask("/").body.decode()
     assert not any(site.keys.key(right) in page for right in ("chat", "watch", "teach"))
 
@@ -277,7 +277,7 @@ class FakeScenario:
         pass
 
 
-def test_live_stream_ends_when_a_scenario_starts_on_the_page(monkeypatch):
+def test_live_stream_tells_the_browser_to_reconnect_when_a_scenario_starts(monkeypatch):
     monkeypatch.setattr(scenarios, "ScenarioProcess", FakeScenario)
     site = Site()
     try:
@@ -292,7 +292,7 @@ def test_live_stream_ends_when_a_scenario_starts_on_the_page(monkeypatch):
 
 
 @pytest.mark.expects_crash("KeyError")
-def test_error_in_a_stream_is_reported_and_the_page_continues(monkeypatch):
+def test_error_in_a_live_stream_is_reported_and_the_web_server_keeps_running(monkeypatch):
     site = Site()
     try:
         monkeypatch.setattr(site.people, "received", lambda tab: {}[tab])
@@ -317,7 +317,7 @@ class FailingFeed(Feed):
 
 
 @pytest.mark.expects_crash("KeyError")
-def test_error_in_a_background_task_is_reported_and_the_page_continues():
+def test_error_in_a_background_task_is_reported_and_the_web_server_keeps_running():
     site = Site(FailingFeed())
     try:
         wait_until(lambda: _answers(site) and site.troubles, "the page is back")

@@ -25,7 +25,7 @@ def flood(chat, count):
 
 
 @pytest.mark.parametrize("line", READING_LINES)
-def test_message_before_a_flood_is_shown(run, chat, line):
+def test_message_sent_before_a_flood_from_an_ignored_user_is_still_shown(run, chat, line):
     flood(chat, SCANNED_MAX - 2)
     shown = run(line)
     assert "on Friday" in shown
@@ -34,12 +34,12 @@ def test_message_before_a_flood_is_shown(run, chat, line):
 
 
 @pytest.mark.parametrize("line", READING_LINES)
-def test_scan_that_reaches_its_limit_says_so(run, chat, line):
+def test_history_warns_when_skipping_ignored_messages_hits_the_scan_limit(run, chat, line):
     flood(chat, SCANNED_MAX)
     assert run(line).startswith(f"Only the latest {SCANNED_MAX} messages were checked")
 
 
-def test_topic_of_an_ignored_user_is_not_shown(run, session, chat, monkeypatch):
+def test_channel_topic_set_by_an_ignored_user_is_hidden(run, session, chat, monkeypatch):
     chat.about["geral"] = "noise"
     monkeypatch.setattr(chat, "topic_authors", lambda: {"geral": "caio"})
     chat.arrived.append(ChannelChange("geral", "topic", "noise", author="caio"))
@@ -48,7 +48,7 @@ def test_topic_of_an_ignored_user_is_not_shown(run, session, chat, monkeypatch):
 
 
 @pytest.mark.parametrize("is_partial", [True, False])
-def test_login_says_if_the_servers_have_not_counted_everything(session, chat, monkeypatch, is_partial):
+def test_login_warns_if_unread_counts_are_incomplete(session, chat, monkeypatch, is_partial):
     session.start_channel = "geral"
     places = chat.places
     monkeypatch.setattr(chat, "places", lambda user, **query: replace(places(user, **query), partial=is_partial))

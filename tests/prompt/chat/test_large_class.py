@@ -39,7 +39,7 @@ def script(cluster):
 
 
 @pytest.mark.parametrize("start_channel", [None, "geral"], ids=["script", "person"])
-def test_unread_lists_every_conversation_and_marks_capped_counts(script, start_channel):
+def test_unread_command_lists_every_conversation_and_marks_capped_counts(script, start_channel):
     script.start_channel = start_channel
     execute(script, "/login prof")
     unread = execute(script, "/unread")
@@ -50,7 +50,7 @@ def test_unread_lists_every_conversation_and_marks_capped_counts(script, start_c
     assert status_line(script).endswith("+157+")
 
 
-def test_who_includes_people_who_logged_in_after_this_prompt(script, cluster):
+def test_who_command_includes_users_who_logged_in_later(script, cluster):
     assert execute(script, "/who").title.endswith(": 0+")
     script.start_channel = "geral"
     execute(script, "/login ana")
@@ -60,7 +60,7 @@ def test_who_includes_people_who_logged_in_after_this_prompt(script, cluster):
     assert who.title.endswith(f": {len(who.rows)}")
 
 
-def test_read_in_a_script_is_stored(script, cluster):
+def test_read_command_in_a_script_marks_messages_as_read_on_the_server(script, cluster):
     cluster.execute("login bia")
     cluster.execute("message bia oi", user="caio")
     execute(script, "/login bia")
@@ -68,7 +68,7 @@ def test_read_in_a_script_is_stored(script, cluster):
     assert cluster.execute("unread", user="bia")["rows"] == []
 
 
-def test_history_says_that_there_are_older_messages(script):
+def test_history_title_says_when_only_the_latest_messages_are_shown(script):
     history = execute(script, "/history sala")
     assert history.title.startswith("The latest 100 messages in sala.")
     assert [row.message for row in history.messages] == [str(number) for number in range(1, 101)]

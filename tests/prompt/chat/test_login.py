@@ -46,7 +46,7 @@ def shown(session, line):
 
 
 @pytest.mark.parametrize("logs_out", [False, True])
-def test_login_at_busy_servers_succeeds_and_is_finished_later(window, chat, monkeypatch, logs_out):
+def test_login_succeeds_on_busy_servers_and_loads_conversations_later(window, chat, monkeypatch, logs_out):
     def refuse(*_arguments, **_options):
         raise RefusedError("busy", "overloaded")
 
@@ -132,7 +132,7 @@ def test_login_does_not_suggest_a_user_who_is_logged_in_at_another_prompt(window
     assert window().memory.latest() == "ana"
 
 
-def test_logged_out_user_is_not_logged_in_again(window):
+def test_user_who_logged_out_is_not_logged_in_automatically_next_time(window):
     ana = window()
     shown(ana, "ana")
     shown(ana, "/logout")

@@ -60,7 +60,7 @@ def test_publication_of_a_refused_message_is_not_awaited(mine):
     assert mine.recognise("geral", 7, "oi") is Origin.OTHER_PROMPT
 
 
-def test_number_of_remembered_messages_is_limited(mine):
+def test_cache_of_the_users_own_sent_messages_is_bounded(mine):
     for seq in range(REMEMBERED_MAX + 1):
         mine.end("geral", seq, OI, follows=False)
     assert mine.recognise("geral", 0, "oi") is Origin.OTHER_PROMPT

@@ -26,7 +26,7 @@ def go_on(session, control, tmp_path, monkeypatch):
     return go_on
 
 
-def test_lesson_runs_its_steps_and_then_saves_a_page_about_them(go_on, tmp_path):
+def test_terminal_lesson_runs_its_steps_and_saves_an_html_report(go_on, tmp_path):
     assert "coordinator-killed" in go_on()[0]
     assert "Watch:" in go_on("/learn coordinator-killed")[0]
     assert go_on()[1] == ["/kill s3"]
@@ -44,7 +44,7 @@ def test_lesson_can_be_chosen_by_its_number(go_on):
     assert go_on("/learn 1") == go_on("/learn coordinator-killed")
 
 
-def test_lesson_at_the_prompt_opens_on_the_page(go_on, control):
+def test_learn_command_opens_the_lesson_in_the_browser(go_on, control):
     assert "open in your browser" in go_on("/learn bully")[0]
     assert control.asked[-1].lesson == "bully"
     assert "Type /page and open Learn" in " ".join(go_on("/learn figure-8")[0].split())
@@ -56,7 +56,7 @@ def test_unknown_lesson_is_refused(go_on):
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_learning_path_keeps_its_columns_at_80_characters(session, language):
+def test_lesson_list_stays_aligned_in_an_80_column_terminal(session, language):
     with speaking(language):
         heading, *lines = table_lines(execute(session, "/learn"), 80)
     titles = heading.rindex(" ") + 1

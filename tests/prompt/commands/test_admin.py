@@ -25,7 +25,7 @@ def test_student_can_read_the_clocks(chat):
 
 
 @pytest.mark.parametrize("count", ["51", "-1", "two", "²"])
-def test_invalid_number_of_bots_names_the_limit(session, control, count):
+def test_error_for_an_invalid_bot_count_states_the_allowed_range(session, control, count):
     with pytest.raises(UsageError, match="from 0 to 50"):
         execute(session, f"/bots {count}")
     assert not control.asked
@@ -37,7 +37,7 @@ def test_bots_can_be_stopped_while_no_server_answers(session, chat, control):
     assert control.asked == [Bots(0)]
 
 
-def test_announcement_without_the_proxy_is_refused(session, control):
+def test_announce_command_fails_while_the_proxy_is_paused(session, control):
     control.telling = FaultsInForce((RoleState("proxy", "paused"),), ())
     with pytest.raises(ChatError, match="nothing was announced"):
         execute(session, "/announce s1")
@@ -61,7 +61,7 @@ def test_partition_is_followed_by_a_notice_listing_who_is_cut_off(session, chat,
     assert session.notices.take_news() == ["s1 is cut off: it has no contact with the coordinator."]
 
 
-def test_healing_names_the_roles_whose_faults_stay(session, control):
+def test_heal_command_lists_the_roles_that_still_have_faults(session, control):
     control.telling = FaultsInForce((RoleState("s1", faults=(SlowDisk("s1", 0.05),)),), ())
     assert "still active on s1" in execute(session, "/heal").text
 
@@ -70,7 +70,7 @@ def test_resuming_a_running_server_says_that_it_was_not_paused(session):
     assert "s1 was not paused" in execute(session, "/resume s1").text
 
 
-def test_bots_list_their_channels_without_suggesting_join_to_a_member(session, control, monkeypatch):
+def test_bots_command_suggests_joining_a_channel_only_if_the_user_is_not_in_it(session, control, monkeypatch):
     monkeypatch.setattr(control, "ask", lambda _request: {"bots": ["bot1"]})
     assert "/join geral" in execute(session, "/bots").text
     session.open_conversation = "geral"
@@ -82,7 +82,7 @@ def test_bots_whose_messages_fail_are_named_with_the_reason(session, control, mo
     assert "Messages from bot2 are failing. Closed." in execute(session, "/bots").text
 
 
-def test_kill_is_advised_only_while_a_majority_would_be_left(session, chat):
+def test_killing_the_coordinator_is_suggested_only_if_a_majority_would_remain(session, chat):
     assert "/kill coordinator" in execute(session, "/hold-election").footer
     chat.alive = ["s2", "s3"]
     footer = execute(session, "/hold-election").footer
@@ -90,7 +90,7 @@ def test_kill_is_advised_only_while_a_majority_would_be_left(session, chat):
     assert "may be unable to elect a new one" in footer
 
 
-def test_word_coordinator_resolves_to_the_current_coordinator(session):
+def test_coordinator_alias_resolves_to_the_current_coordinator(session):
     assert "s3" in execute(session, "/announce coordinator").text
 
 

@@ -33,7 +33,7 @@ def type_line(session, line):
         ("/class hide @ana", ("hide", "ana"), "are hidden"),
     ],
 )
-def test_class_command_of_the_teacher_is_sent_and_its_effect_is_explained(teacher, chat, line, decision, said):
+def test_teacher_moderation_command_is_sent_and_its_effect_is_explained(teacher, chat, line, decision, said):
     assert said in type_line(teacher, line)
     assert chat.decisions[-1] == decision
 
@@ -52,7 +52,7 @@ def test_incomplete_or_wrong_class_command_shows_the_usage_line(teacher, chat, l
 
 
 @pytest.mark.parametrize("line", ["/class slow 000000009999", "/class confirm ana 1234567890"])
-def test_class_command_with_a_long_number_beyond_its_limit_is_refused(teacher, chat, line):
+def test_moderation_command_with_a_huge_number_is_a_usage_error(teacher, chat, line):
     with pytest.raises(UsageError, match="unmute USER"):
         execute(teacher, line)
     assert not chat.decisions
@@ -79,7 +79,7 @@ def test_invitation_to_the_chat_contains_only_the_chat_key(teacher, control, tmp
     assert f"--join {code}" in type_line(teacher, "/invite server")
 
 
-def test_invitation_of_a_cluster_without_a_page_suggests_the_command_coreto_chat(teacher, control, monkeypatch):
+def test_invite_command_suggests_the_terminal_client_if_there_is_no_web_interface(teacher, control, monkeypatch):
     def refuse(_request):
         raise RefusedError("no page", "no_page")
 

@@ -62,7 +62,7 @@ def test_invalid_time_gives_a_clear_error(run, chat, line):
     assert chat.clock_set is None
 
 
-def test_offset_instead_of_a_time_suggests_skew(run):
+def test_set_clock_command_suggests_the_skew_command_if_given_an_offset(run):
     with pytest.raises(ChatError, match=r"type /skew s1 \+5s"):
         run("/set-clock s1 +5s")
 

@@ -186,7 +186,7 @@ def test_unconfirmed_messages_are_always_shown(run, session, chat, message):
     assert [spoken.confirmed for spoken in session.take_received()] == [False, False]
 
 
-def test_history_of_a_person_needs_no_at_sign(run, chat):
+def test_history_command_accepts_a_user_name_without_an_at_sign(run, chat):
     chat.people.append("João Pedro")
     for line in ("/login ana", "/message bia first", '/message "João Pedro" second'):
         run(line)
@@ -269,7 +269,7 @@ def test_status_with_braces_in_a_key_is_shown_unchanged(run, chat, monkeypatch):
     assert run("/status s1") == "Status of s1\n  {evil}  a=1"
 
 
-def test_status_check_detects_a_problem_and_its_end(session, chat):
+def test_status_refresh_detects_an_outage_and_the_recovery(session, chat):
     chat.failure = UnreachableError("Nobody answers.")
     session.refresh()
     assert session.cluster.problem == "Nobody answers."
@@ -421,7 +421,7 @@ def test_person_is_asked_before_a_channel_with_messages_is_deleted(run, session,
     assert ("prova" in chat.rooms) is is_kept
 
 
-def test_command_waiting_for_the_protection_offer_is_not_silently_dropped(run, session):
+def test_user_is_told_when_a_command_deferred_by_the_name_protection_prompt_is_dropped(run, session):
     run("/login ana")
     session.name_dialogue.is_with_person = True
     session.control = object()
@@ -454,7 +454,7 @@ def test_renamed_channel_stays_open_for_its_members(run, session, chat):
     assert session.open_conversation == "prova"
 
 
-def test_window_follows_a_renamed_channel_with_its_unread_messages(run, session, chat, message):
+def test_renamed_channel_stays_joined_and_keeps_its_unread_count(run, session, chat, message):
     for line in ("/login ana", "/join estudo", "/join geral"):
         run(line)
     chat.arrived += [message("estudo", "bia", "before", 1, index=50), ChannelChange("estudo", "rename", "prova")]
@@ -464,7 +464,7 @@ def test_window_follows_a_renamed_channel_with_its_unread_messages(run, session,
     assert session.notices.take_news() == ["The channel estudo is now called prova.", "The topic of prova is: sexta"]
 
 
-def test_text_goes_to_the_renamed_channel_although_a_new_one_has_its_name(run, chat):
+def test_message_goes_to_the_renamed_channel_even_if_a_new_channel_takes_the_old_name(run, chat):
     run("/login ana")
     run("/join estudo")
     chat.change_channel("ana", "estudo", rename="prova")
@@ -474,7 +474,7 @@ def test_text_goes_to_the_renamed_channel_although_a_new_one_has_its_name(run, c
     assert (len(chat.rooms["prova"]), len(chat.rooms["estudo"])) == (1, 0)
 
 
-def test_removal_of_the_open_channel_opens_no_other(run, session, chat):
+def test_deleting_the_current_channel_does_not_switch_to_another_one(run, session, chat):
     for line in ("/login ana", "/join geral", "/join estudo"):
         run(line)
     chat.arrived.append(ChannelChange("estudo", "remove"))
@@ -515,7 +515,7 @@ def test_export_that_fails_half_way_changes_no_file(run, chat, message, tmp_path
     assert {path.name: path.read_bytes() for path in folder.iterdir()} == saved == {"a.txt": saved["a.txt"]}
 
 
-def test_export_has_no_limit_on_its_pages(run, chat, message, tmp_path, monkeypatch):
+def test_export_fetches_all_history_pages_however_many_there_are(run, chat, message, tmp_path, monkeypatch):
     monkeypatch.setattr("coreto.prompt.chat.history.HISTORY_ROWS_MAX", 1)
     chat.rooms["geral"] = [message("geral", "bia", "text", n, index=n) for n in range(1, 4102)]
     run("/login ana")
@@ -652,13 +652,13 @@ def test_similar_channel_is_suggested_for_a_misspelt_channel_name(run, session):
     assert "If you meant geral, type /join geral." in run("/join gerla")
 
 
-def test_channel_that_is_gone_is_not_suggested_for_its_own_name(run, session):
+def test_unknown_channel_error_does_not_suggest_the_same_deleted_channel(run, session):
     session.remember(channels=["antigo"])
     with pytest.raises(RefusedError, match=r"type /channels to see all channels\.$"):
         run("/history antigo")
 
 
-def test_channel_created_again_does_not_suggest_its_own_name(run, session):
+def test_recreating_a_deleted_channel_shows_no_did_you_mean_hint(run, session):
     session.remember(channels=["sala"])
     assert "If you meant" not in run("/join sala")
 
@@ -683,7 +683,7 @@ def test_refusal_is_in_the_users_language(run, chat, code, rule, shown):
     assert (caught.value.code, caught.value.rule) == (code, rule)
 
 
-def test_error_after_a_missing_reply_says_where_a_stored_message_will_appear(run, session, chat):
+def test_send_timeout_error_explains_that_the_message_may_still_appear(run, session, chat):
     session.interactive = True
     run("/login ana")
     run("/join geral")
@@ -693,7 +693,7 @@ def test_error_after_a_missing_reply_says_where_a_stored_message_will_appear(run
     assert raised.value.code == "unknown"
 
 
-def test_leaving_lists_the_other_users_who_lose_the_cluster(run, session):
+def test_host_quitting_lists_the_active_users_who_will_be_disconnected(run, session):
     session.is_host = True
     for line in ("/login ana", "/login caio", "/logout"):
         run(line)
@@ -706,14 +706,14 @@ def test_leaving_lists_the_other_users_who_lose_the_cluster(run, session):
     )
 
 
-def test_servers_and_status_keep_their_released_json_keys(session):
+def test_servers_and_status_commands_keep_backward_compatible_json_keys(session):
     row = data_of(execute(session, "/servers"))["rows"][1]
     assert (row["name"], row["coordinator"], row["part"]) == ("s3", True, "coordinator")
     status = data_of(execute(session, "/status"))
     assert (status["facts"]["coordinator"], len(status["rows"])) == ("s3", 3)
 
 
-def test_learn_lists_lessons_first_and_first_steps_keeps_its_old_names(run):
+def test_learn_command_lists_lessons_first_and_accepts_old_aliases_for_the_tour(run):
     names = [line.split()[0] for line in run("/learn").splitlines()[2:]]
     assert (names[0], names[names.index("first-steps") - 1]) == ("first-chat", "own-client")
     assert run("/learn first-steps") == run("/learn 0") == run("/tour") == run("/lab tour")

@@ -44,7 +44,9 @@ def test_each_fault_command_sends_the_right_request(session, control, line, requ
 @pytest.mark.parametrize(
     ("cure", "is_ended"), [("/restart s1", True), ("/restart s1 --blank-disk", True), ("/restart s1 --blnk", False)]
 )
-def test_pending_pause_is_reported_as_ended_only_after_a_resume_was_sent(session, control, monkeypatch, cure, is_ended):
+def test_pending_pause_is_reported_as_cancelled_only_if_a_later_command_resumed_the_server(
+    session, control, monkeypatch, cure, is_ended
+):
     def ask(request):
         if isinstance(request, Pause):  # the cure is typed while the pause waits for its confirmation
             with suppress(UsageError):
@@ -137,7 +139,7 @@ def test_role_names_are_requested_from_the_cluster(chat, control):
     assert session.known_names.roles == ("lonely",)
 
 
-def test_page_command_requests_the_address_of_the_page(session, control):
+def test_page_command_requests_the_url_of_the_web_interface(session, control):
     execute(session, "/page")
     assert control.asked == [ShowPage()]
 
@@ -153,7 +155,9 @@ def test_blanking_a_disk_that_the_majority_needs_asks_for_confirmation(session, 
 
 
 @pytest.mark.parametrize(("is_with_person", "alive"), [(True, ["s1", "s2", "s3"]), (False, ["s1"])])
-def test_blanking_skips_confirmation_for_a_spare_disk_or_without_a_user(session, control, is_with_person, alive):
+def test_wiping_a_disk_needs_no_confirmation_in_a_script_or_if_a_majority_remains(
+    session, control, is_with_person, alive
+):
     session.name_dialogue.is_with_person = is_with_person
     session.chat.alive = alive
     execute(session, "/restart s1 --blank-disk")

@@ -43,7 +43,7 @@ def test_members_are_listed_as_voters_or_learners(session):
     assert "cannot reach the reference" in rows[3]["error"]
 
 
-def test_learner_that_the_coordinator_has_forgotten_is_listed_as_in_the_status(session):
+def test_members_command_includes_learners_that_the_coordinator_no_longer_lists(session):
     session.watcher.view = ClusterView(ClusterState(learners={"s4": "alive", "s5": "killed"}))
     assert data_of(execute(session, "/members"))["title"].endswith("voters 3, learners 2")
 
@@ -81,7 +81,7 @@ def members(**hosts):
         ),
     ],
 )
-def test_warning_about_a_promotion_counts_machines_and_not_servers(hosts, risk):
+def test_promotion_warning_assesses_fault_tolerance_by_machine_not_by_server(hosts, risk):
     sentence = risk_of(tuple(hosts), members(**hosts))
     assert risk in sentence if risk else not sentence
 
@@ -91,7 +91,7 @@ def test_stopped_voter_is_not_counted_as_remote_on_a_loopback_cluster(host, has_
     assert bool(risk_of(("s1", "s2", "s3", "s4"), members(s2=host, s3=host, s4=host))) == has_risk
 
 
-def test_message_about_a_removal_names_the_machines_now_needed_for_writing():
+def test_removing_a_voter_lists_the_machines_that_are_now_required_for_a_quorum():
     assert "lab-01 (s1); lab-02 (s2)" in removal_result("s4", members(s1="lab-01", s2="lab-02", s4="lab-04")).text
     assert removal_result("s3", members(s1="lab-01", s2="lab-01", s3="lab-03")).text.endswith("Voters: s1, s2.")
 
@@ -118,27 +118,27 @@ def test_promotion_of_a_server_on_another_machine_requires_confirmation(session,
     assert not session.notices.take_news()
 
 
-def test_voter_that_came_back_with_another_folder_is_listed_once():
+def test_voter_restarted_with_a_different_data_folder_is_listed_once_as_a_learner():
     listed = (ListedServer("s2", 2, "tcp://127.0.0.1:5602", coordinator=False),)
     (row,) = member_rows(Members("c", "", ("s2",), ("s2",), listed))
     assert row["part"] == "learner"
     assert "data folder" in row["error"]
 
 
-def test_servers_that_are_all_blank_are_named_as_the_cause():
+def test_status_explains_an_outage_in_which_all_servers_lost_their_data():
     names = ["s1", "s2", "s3"]
     view = viewed(has_coordinator=False, lost_disks=names, last=0, no_quorum=True)
     assert "s1, s2, s3 came back without their data" in view.problem
 
 
 @pytest.mark.parametrize("has_lost_majority", [True, False])
-def test_one_lost_disk_is_named_in_the_singular(has_lost_majority):
+def test_lost_data_message_uses_the_singular_for_one_server(has_lost_majority):
     told = {"voters": ["s1", "s2"], "lost_disks": ["s1"], "last": 0, "has_lost_majority": has_lost_majority}
     view = viewed(["s1", "s2"], **told)
     assert "s1 came back without its data" in view.problem
 
 
-def test_status_and_servers_show_a_voter_that_nobody_reaches_as_not_answering(session, chat):
+def test_status_and_servers_commands_show_an_unreachable_voter_as_not_responding(session, chat):
     session.control, chat.alive = None, ("s1", "s3")
     assert check_health(session).problems == ("s2: not responding",)
     states = {row["name"]: row["state"] for row in data_of(execute(session, "/servers"))["rows"]}
@@ -146,7 +146,7 @@ def test_status_and_servers_show_a_voter_that_nobody_reaches_as_not_answering(se
 
 
 @pytest.mark.parametrize(("stopped", "may_work"), [((), True), (("s2",), False)])
-def test_status_says_that_a_silent_majority_may_be_working_unless_it_was_stopped(stopped, may_work):
+def test_status_says_an_unreachable_majority_may_still_be_working_unless_it_was_killed(stopped, may_work):
     seen = observed(["s1"], no_quorum=True)
     state = assess(seen, Processes(seen.began_at + 1, dict.fromkeys(stopped, "killed")))
     health = health_of(view_of(state))
@@ -166,7 +166,7 @@ def test_status_uses_the_singular_for_a_single_voter(request):
 
 
 @pytest.mark.parametrize("path", ["refuses", "unconfirmed"])
-def test_problems_say_why_messages_through_the_broker_may_fail(path):
+def test_status_warns_when_the_coordinator_is_not_responding_to_the_broker(path):
     state = assess(msgspec.structs.replace(observed(), broker=path))
     assert health_of(view_of(state)).problems == (
         "the coordinator s3 is not responding to the broker: messages sent through the broker may fail",
@@ -181,12 +181,12 @@ def test_status_runs_a_new_check_even_if_the_prompt_checks_regularly(session, ch
     assert roles == {"s1": "voter", "s2": "coordinator", "s3": "voter"}
 
 
-def test_why_down_names_the_state_of_a_running_server_that_is_cut_off(session, chat):
+def test_why_down_command_reports_a_partitioned_server_as_running_but_cut_off(session, chat):
     chat.hearing = {"s1": False}
     assert execute(session, "/why down s1").title.startswith("s1 is running, but is cut off.")
 
 
-def test_why_down_lists_this_machines_disk_and_address_only_for_its_own_roles(session, control):
+def test_why_down_command_shows_local_disk_and_address_events_only_for_local_roles(session, control):
     control.telling = FaultsInForce((RoleState("s1"), RoleState("s2")), (), local_names=("s1",))
     control.happened = [
         DiskRoom(role="cluster", folder="data", free=0, state="full", time=1.0),
@@ -205,14 +205,14 @@ def test_why_down_does_not_report_a_silent_broker_as_running(session, chat, monk
     assert execute(session, "/why down broker").title.startswith("broker is not responding.")
 
 
-def test_only_a_prompt_that_checks_regularly_promises_to_keep_trying(session, chat):
+def test_outage_message_mentions_retrying_only_if_the_prompt_polls_the_cluster(session, chat):
     chat.alive = ()
     assert session.check_cluster().problem == "No server is responding."
     session.refresh()
     assert "This prompt will keep trying" in session.check_cluster().problem
 
 
-def test_status_does_not_mention_storing_if_the_broker_has_no_server(session, chat):
+def test_status_reports_that_the_broker_is_up_but_no_server_responds_to_it(session, chat):
     chat.failure = RefusedError("The servers have no coordinator, and nothing was stored.", "no_coordinator")
     assert check_health(session).problems == ("The broker is responding, but no server is responding to it.",)
 
@@ -227,7 +227,7 @@ def test_election_command_ignores_a_coordinator_claimed_by_a_lone_server(session
 
 
 @pytest.mark.parametrize("before", [{"alive": ("s1",)}, {"quorum": False}], ids=["unconfirmed", "electing"])
-def test_word_coordinator_waits_for_a_check_that_confirms_one(session, chat, monkeypatch, before):
+def test_kill_coordinator_command_waits_until_a_coordinator_is_confirmed(session, chat, monkeypatch, before):
     healthy = {name: getattr(chat, name) for name in before}
     vars(chat).update(before)
     monkeypatch.setattr("coreto.net.cancellation.sleep", lambda _seconds: vars(chat).update(healthy))
@@ -237,14 +237,14 @@ def test_word_coordinator_waits_for_a_check_that_confirms_one(session, chat, mon
 @pytest.mark.parametrize(
     ("no_quorum", "answer"), [(True, "have no coordinator"), (False, "No coordinator was confirmed by a majority")]
 )
-def test_word_coordinator_is_refused_if_no_check_confirms_one(session, chat, monkeypatch, no_quorum, answer):
+def test_kill_coordinator_command_fails_if_no_coordinator_is_confirmed(session, chat, monkeypatch, no_quorum, answer):
     chat.alive, chat.no_quorum = ("s1",), no_quorum
     monkeypatch.setattr("coreto.prompt.cluster.coordinator_name.WAIT_SECONDS", 0.0)
     with pytest.raises(ChatError, match=answer):
         execute(session, "/kill coordinator")
 
 
-def test_script_is_advised_to_resume_servers_that_are_all_paused(session, chat, control, monkeypatch):
+def test_error_suggests_the_resume_command_if_all_servers_are_paused(session, chat, control, monkeypatch):
     chat.alive = ()
     control.telling = FaultsInForce(tuple(RoleState(name, "paused") for name in ("s1", "s2", "s3")), ())
     monkeypatch.setattr(control, "info", lambda: {"servers": [{"name": name} for name in ("s1", "s2", "s3")]})
@@ -254,7 +254,7 @@ def test_script_is_advised_to_resume_servers_that_are_all_paused(session, chat, 
             execute(session, line)
 
 
-def test_status_says_that_a_wiped_voter_usually_needs_no_help(session, chat, monkeypatch):
+def test_status_says_that_a_wiped_voter_usually_recovers_by_itself(session, chat, monkeypatch):
     monkeypatch.setattr(chat, "_told", lambda: {"learners": ["s1"]})
     (problem,) = check_health(session).problems
     assert problem.endswith("resolves itself within seconds; if not, type /promote s1")
@@ -274,7 +274,7 @@ def test_voter_whose_machine_is_down_is_not_reported_as_unknown(session, chat, c
             execute(session, line)
 
 
-def test_false_announcement_says_how_to_clear_it():
+def test_status_explains_how_to_clear_a_false_coordinator_announcement():
     view = view_of(assess(observed(announced="s1", conflict="yes")), FaultsInForce((RoleState("s3"),), ()))
     assert view.problem.endswith("To clear this, type /announce s3.")
 

@@ -68,7 +68,7 @@ def test_several_answers_are_combined_into_one_diagram(session, killed, monkeypa
 
 
 @pytest.mark.parametrize("line", ["/diagram {}", "/diagram coordinator {}", "/diagram 20 {}"])
-def test_picture_is_saved_and_never_overwrites_a_file(session, killed, tmp_path, line):
+def test_diagram_is_saved_as_svg_and_never_overwrites_a_file(session, killed, tmp_path, line):
     file = tmp_path / "election.svg"
     result = execute(session, line.format(file))
     assert isinstance(result, Done)
@@ -94,7 +94,7 @@ def test_wrong_arguments_of_the_diagram_command_are_a_usage_error(session, kille
         execute(session, line)
 
 
-def test_missing_folder_gives_a_clear_error(session, killed, tmp_path):
+def test_saving_a_diagram_to_a_missing_folder_gives_a_clear_error(session, killed, tmp_path):
     with pytest.raises(ChatError, match="cannot be written"):
         execute(session, f"/diagram 20 {tmp_path / 'none' / 'a.svg'}")
 
@@ -112,7 +112,7 @@ def test_diagram_command_gives_a_clear_error_if_the_journal_cannot_be_read(sessi
         execute(session, "/diagram")
 
 
-def test_long_diagram_repeats_lane_names_per_screen_but_not_in_a_pipe(session, killed):
+def test_long_diagram_repeats_column_headers_on_a_terminal_but_not_in_a_pipe(session, killed):
     result = for_person(execute(session, "/diagram coordinator"))
     names = result.lines[0].lanes
     lines = render(result, columns=79)

@@ -29,7 +29,7 @@ def test_trace_command_shows_the_last_events(session, control):
     assert control.asked == [Events(TRACE_DEFAULT)]
 
 
-def test_long_time_without_a_coordinator_is_explained_on_one_screen(session, control):
+def test_explanation_of_a_long_election_is_shortened_to_its_first_and_last_steps(session, control):
     vain = [
         PreVoteEnded(role="server", name="s3", round=1, outcome="unreached", time=10.0 + number)
         for number in range(500)
@@ -124,7 +124,7 @@ def test_why_command_gives_a_clear_error_if_the_journal_cannot_be_read(session):
 
 @pytest.mark.parametrize("word", ["all", "tudo"])
 @pytest.mark.parametrize("question", ["", "coordinator", "down s1", "order 1", "last", '"oi"'])
-def test_last_line_suggests_the_keyword_for_the_full_output(session, control, question, word):
+def test_brief_why_output_ends_with_the_command_that_shows_all_steps(session, control, question, word):
     control.happened = [
         RoleEnded(role="cluster", name="s1", reason="crashed", time=1.0),
         RoleChanged(role="server", name="s3", state="coordinator", reason="established", epoch=4, time=2.0),
@@ -151,7 +151,7 @@ def test_why_last_does_not_quote_the_refused_message_of_the_previous_user(sessio
     assert "secret" not in str(refusal.value)
 
 
-def test_why_last_after_a_refused_message_does_not_explain_an_older_one(session, control, chat):
+def test_why_command_does_not_explain_an_older_message_if_the_last_was_refused(session, control, chat):
     execute(session, "/login ana")
     execute(session, "/join geral")
     execute(session, "morning")

@@ -43,7 +43,7 @@ def without_traffic(events):
 
 
 @pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=FURTHER) for seed in range(2, 8))])
-def test_every_explanation_of_a_run_with_five_servers_fits_one_screen_in_plain_words(seed):
+def test_every_why_explanation_for_a_five_server_run_fits_on_one_screen(seed):
     journal = []
     run_seed(seed, 5, sink=journal.append)
     events = without_traffic(journal)
@@ -83,7 +83,7 @@ def shape(lines):
 
 
 @pytest.mark.parametrize(("language", "page"), [("en", "README.md"), ("pt", "README.pt.md")])
-def test_readme_shows_the_real_answer_after_the_coordinator_is_killed(language, page):
+def test_why_coordinator_example_in_the_readme_matches_the_real_output(language, page):
     with speaking(language):
         title, chain = why_coordinator(events_of_a_kill())
         answer = shown(title, election_briefly(chain))
@@ -99,7 +99,7 @@ def fault(time, name, target, **fields):
     return FaultChanged(role="cluster", time=time, fault=name, target=target, **fields)
 
 
-def test_servers_share_a_row_only_if_they_share_its_time():
+def test_why_output_groups_servers_in_one_row_only_if_their_timestamps_match():
     peers = ((1.0, "s1"), (1.0, "s4"), (7.0, "s3"))
     sends = [Sent(role="server", lane="s2", time=time, peer=name, kind="append") for time, name in peers]
     applications = [Applied(role="server", name=name, time=time + 0.5, first=1, entries=()) for time, name in peers]
@@ -110,13 +110,13 @@ def test_servers_share_a_row_only_if_they_share_its_time():
     ]
 
 
-def test_one_skew_is_one_row():
+def test_why_output_lists_an_injected_clock_skew_only_once():
     skew = fault(1.0, "skew", "s1", amount=5.0)
     echo, by_hand = (ClockSet(role="server", name="s1", seconds=5.0, by=by) for by in ("", "10.0.0.5"))
     assert [event for event, _text in clock_briefly([skew, echo, by_hand])] == [skew, by_hand]
 
 
-def test_missing_coordinator_is_explained_with_every_server_that_is_stopped():
+def test_explanation_of_a_missing_coordinator_lists_every_stopped_server():
     journal = [
         RoleChanged(role="server", name="s1", state="follower", epoch=1, reason="heard_coordinator", coordinator="s3"),
         RoleChanged(role="server", name="s3", state="coordinator", epoch=1, reason="established"),
@@ -129,7 +129,7 @@ def test_missing_coordinator_is_explained_with_every_server_that_is_stopped():
         assert [event for event, _text in election_briefly(why_coordinator(events)[1], events)] == causes
 
 
-def test_suspicion_is_explained_by_its_partition_after_the_network_is_healed():
+def test_why_down_command_blames_a_partition_even_after_it_has_healed():
     cuts = [
         fault(time, "cut", target, source=source, on=on)
         for time, on in ((1.0, True), (3.0, False))

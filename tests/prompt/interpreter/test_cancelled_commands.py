@@ -37,7 +37,7 @@ def client(context, silent_broker):
         yield made
 
 
-def test_cancelled_command_waiting_for_another_lane_does_not_run(lanes):
+def test_command_cancelled_while_waiting_for_another_queue_never_runs(lanes):
     begun, gate, done = threading.Event(), threading.Event(), []
     lanes.submit("oi", lambda: begun.set() or gate.wait(STATE_SECONDS))
     waiting = lanes.submit("/election", lambda: done.append("election"))
@@ -49,7 +49,7 @@ def test_cancelled_command_waiting_for_another_lane_does_not_run(lanes):
     assert (counts, done) == ([1, 0], [])
 
 
-def test_cancelled_running_command_sends_no_request_but_the_next_one_does(lanes, client, silent_broker):
+def test_cancelling_a_running_command_stops_its_request_but_not_later_commands(lanes, client, silent_broker):
     begun, gate = threading.Event(), threading.Event()
 
     def publish():
@@ -66,7 +66,7 @@ def test_cancelled_running_command_sends_no_request_but_the_next_one_does(lanes,
     assert isinstance(first.exception(STATE_SECONDS), GivenUpError)
 
 
-def test_command_that_ignores_a_failed_request_does_not_wait_for_the_next(lanes, client, silent_broker):
+def test_cancelled_command_aborts_even_if_it_swallows_the_first_error(lanes, client, silent_broker):
     def ask_twice():
         with suppress(ClientError):
             client.users()

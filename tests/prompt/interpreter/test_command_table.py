@@ -23,7 +23,7 @@ WORDS = ("coordinator", "leader", "coordenador", "Líder")
 
 
 @pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.name)
-def test_every_server_argument_is_resolved(command, session, monkeypatch):
+def test_every_server_argument_accepts_the_coordinator_aliases(command, session, monkeypatch):
     for argument in command.arguments:
         if argument.kind in SERVER_KINDS:
             echo = msgspec.structs.replace(
@@ -40,7 +40,7 @@ def test_every_server_argument_is_resolved(command, session, monkeypatch):
                 assert execute(session, line.replace("ROLE", word)) == execute(session, line.replace("ROLE", "s3"))
 
 
-def test_every_shell_option_that_names_a_live_server_is_resolved():
+def test_every_cli_option_that_takes_a_server_name_resolves_aliases():
     runners = set()
     for command in SHELL_COMMANDS:
         items = [item for part in (command, *command.actions) for item in part.flags]
@@ -51,7 +51,7 @@ def test_every_shell_option_that_names_a_live_server_is_resolved():
     assert runners == {"operate.admin:run_admin", "operate.members:run_members"}, "call resolve_server_options"
 
 
-def test_only_whole_names_are_resolved(session):
+def test_coordinator_alias_is_not_substituted_inside_longer_names(session):
     assert (
         resolve_roles(session, "leader->s1,leader-2|lider --kind coordinator")
         == "s3->s1,leader-2|s3 --kind coordinator"
@@ -68,7 +68,7 @@ def test_server_named_leader_takes_precedence_over_the_alias(session):
     [("derrubar", "kill"), ("crash", "kill"), ("cortar", "partition"), ("mend", "heal"), ("marcar", "read"),
      ("hide", "ignore"), ("joim", "join"), ("hlep", "help"), ("mesage", "message"), ("essage", "message")],
 )  # fmt: skip
-def test_help_resolves_a_verb_or_typo_to_its_command(word, name):
+def test_help_finds_a_command_from_a_synonym_or_typo(word, name):
     assert (command_named(word) or suggested_commands(word)[0]).name == name
 
 
@@ -84,7 +84,7 @@ def test_help_finds_a_group_by_its_title(title, session):
     assert "/kill" in str(result.rows)
 
 
-def test_mute_suggests_class_mute_only_to_the_teacher(session):
+def test_mute_command_suggests_class_wide_muting_only_to_the_teacher(session):
     assert "/class mute bia" in str(execute(session, "/mute bia"))
     session.control = None
     assert "/class" not in str(execute(session, "/mute rui"))

@@ -60,7 +60,7 @@ KNOWN = KnownNames(
         ('/msg "ana maria" b', []),
     ],
 )
-def test_matching_names_are_suggested(typed, inserted):
+def test_completion_suggests_names_that_match_the_typed_text(typed, inserted):
     assert [suggestion.insert for suggestion in suggest(typed, KNOWN)] == inserted
 
 

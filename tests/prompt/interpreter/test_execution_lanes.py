@@ -52,7 +52,7 @@ def prompt(monkeypatch):
 
 
 @pytest.mark.parametrize("first", ["/restart s1", "oi"])
-def test_time_in_the_queue_does_not_make_a_message_stuck(prompt, first):
+def test_stuck_message_timeout_excludes_time_spent_in_the_queue(prompt, first):
     prompt.type(first)
     prompt.has_begun_only(first)
     prompt.type("tchau", "/kill s3")
@@ -69,7 +69,7 @@ def test_time_in_the_queue_does_not_make_a_message_stuck(prompt, first):
     ("line", "report"),
     [("/heal", []), ("/restart s1", []), ("/status", ["not confirmed"]), ("/pause s1", ["not confirmed"])],
 )
-def test_command_overtakes_a_stuck_message_with_a_notice_unless_it_is_a_fix(prompt, line, report):
+def test_command_bypasses_a_stuck_message_with_a_warning_except_for_repair_commands(prompt, line, report):
     prompt.type("oi", "tchau", line)
     prompt.has_begun_only("oi")
     prompt.now += 1
@@ -77,7 +77,7 @@ def test_command_overtakes_a_stuck_message_with_a_notice_unless_it_is_a_fix(prom
 
 
 @pytest.mark.parametrize("line", ["/kill s1", "oi"])
-def test_line_waits_for_a_slow_command_about_the_cluster(prompt, line):
+def test_next_input_waits_for_a_slow_cluster_command_to_finish(prompt, line):
     prompt.type("/remove s1", line)
     prompt.has_begun_only("/remove s1")
     prompt.now += 100
@@ -87,7 +87,7 @@ def test_line_waits_for_a_slow_command_about_the_cluster(prompt, line):
     prompt.has_begun_only("/remove s1", line)
 
 
-def test_heal_overtakes_a_stuck_command_but_not_the_fault_before_it(prompt):
+def test_heal_command_bypasses_a_stuck_command_but_runs_after_an_earlier_fault_command(prompt):
     prompt.type("/remove s1", "/partition s1 | s2", "/heal")
     prompt.has_begun_only("/remove s1")
     prompt.now += 1
@@ -95,7 +95,7 @@ def test_heal_overtakes_a_stuck_command_but_not_the_fault_before_it(prompt):
     prompt.has_begun_only("/remove s1", "not confirmed", "/partition s1 | s2", "/heal")
 
 
-def test_heal_commands_overtake_a_dispatched_fault_and_stay_in_order(prompt):
+def test_heal_and_commands_before_it_run_in_order_while_a_pause_awaits_confirmation(prompt):
     arrives = threading.Event()
     confirms = prompt.gates["/pause s1"] = threading.Event()
 

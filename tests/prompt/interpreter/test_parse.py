@@ -62,7 +62,7 @@ from coreto.prompt.interpreter.pasted_input import separate
         ("/kill s3 –at after-persist", "kill", {"role": "s3", "options": "--at after-persist"}),
     ],
 )
-def test_valid_line_is_parsed(line, name, arguments):
+def test_valid_input_is_parsed_into_a_command_and_its_arguments(line, name, arguments):
     parsed = parse(line)
     assert (parsed.command.name, dict(parsed.arguments)) == (name, arguments)
 
@@ -95,7 +95,7 @@ def test_accented_names_are_normalized_as_on_the_servers():
         (f"/history geral {'9' * 5000}", "1 to 500"),
     ],
 )
-def test_wrong_input_gives_a_matching_hint(line, hint):
+def test_invalid_command_input_raises_a_usage_error_with_a_relevant_hint(line, hint):
     with pytest.raises(UsageError) as caught:
         parse(line)
     assert hint in str(caught.value)

@@ -66,7 +66,7 @@ def take_stored(chat):
 
 
 @text_commands
-def test_generated_paste_arrives_whole_and_only_at_its_destination(command, gate, session, chat, control):
+def test_random_pasted_text_is_delivered_intact_and_only_to_its_destination(command, gate, session, chat, control):
     requests = []
     chat.search = lambda _user, text, **_options: requests.append(("search", text)) or []
     questions = 0
@@ -118,7 +118,7 @@ def test_only_an_unambiguous_command_list_runs_without_confirmation(text, kind):
     assert kind_of(text) == kind
 
 
-def test_list_keeps_the_lines_of_a_direct_message_together(gate, session, chat):
+def test_multiline_direct_message_stays_intact_when_a_paste_runs_as_commands(gate, session, chat):
     enter(gate, session, "oi\n/message bia one\n  two")
     enter(gate, session, "2")
     assert take_stored(chat) == [("geral", "oi"), ("@bia", "one\n  two")]
@@ -131,7 +131,7 @@ def test_cancelled_paste_returns_to_the_editor(gate):
 
 
 @pytest.mark.parametrize(("user", "stored"), [("bia", [("@bia", "secret")]), ("servers", [])])
-def test_pasted_message_is_sent_only_if_its_join_worked(user, stored, gate, session, chat):
+def test_pasted_message_is_sent_only_if_the_preceding_join_succeeded(user, stored, gate, session, chat):
     enter(gate, session, f"/join @{user}\n/users\nsecret")
     assert take_stored(chat) == stored
 
@@ -149,7 +149,7 @@ def test_direct_message_with_a_mistyped_slash_is_published_only_after_confirmati
 @pytest.mark.parametrize(
     "line", ["// comment", "/// doc", "/* comment */", "mensagem chegou aqui", "@bia oi", "join us"]
 )
-def test_single_line_of_code_or_prose_is_unchanged(line, gate, session, chat):
+def test_single_line_of_code_or_prose_is_sent_unchanged(line, gate, session, chat):
     enter(gate, session, line)
     assert take_stored(chat) == [("geral", line)]
 
@@ -161,7 +161,7 @@ def test_single_line_of_code_or_prose_is_unchanged(line, gate, session, chat):
         "entrar bia", "msg bia", "/channel two words",
     ],
 )  # fmt: skip
-def test_text_after_a_failed_choice_is_not_sent_until_the_next_choice(line, gate, session, chat, control):
+def test_messages_are_blocked_after_a_failed_join_until_a_join_succeeds(line, gate, session, chat, control):
     for text in (line, "one", "two", "yes", "/users", "/me three", "/topic four", "kill s3"):
         enter(gate, session, text)
     assert (take_stored(chat), control.asked) == ([], [])
@@ -193,7 +193,7 @@ def test_script_does_not_publish_the_text_after_a_failed_join(gate, session, cha
         (["/publish Bia oi"], None),
     ],
 )
-def test_typed_name_finds_the_existing_one_in_any_case(lines, destination, gate, session, chat):
+def test_typed_user_and_channel_names_are_matched_case_insensitively(lines, destination, gate, session, chat):
     chat.people.append("João")
     for line in lines:
         enter(gate, session, line)
@@ -212,7 +212,9 @@ def test_typed_name_finds_the_existing_one_in_any_case(lines, destination, gate,
         (Mode.SCRIPT, ["/jion @bia"]),
     ],
 )
-def test_text_is_sent_at_once_after_a_join_or_a_harmless_typo_and_in_a_script(mode, lines, gate, session, chat):
+def test_message_is_not_blocked_after_a_successful_join_or_a_harmless_typo_or_in_a_script(
+    mode, lines, gate, session, chat
+):
     session.mode = mode
     for line in (*lines, "oi"):
         enter(gate, session, line)
@@ -220,12 +222,12 @@ def test_text_is_sent_at_once_after_a_join_or_a_harmless_typo_and_in_a_script(mo
 
 
 @pytest.mark.parametrize("text", ["secret", "  code\nif x:\n\n    y()"])
-def test_text_pasted_after_a_join_is_one_message_for_that_chat(text, gate, session, chat):
+def test_text_pasted_after_a_join_is_sent_to_that_conversation_as_one_message(text, gate, session, chat):
     enter(gate, session, f"/join @bia\n{text}")
     assert take_stored(chat) == [("@bia", text)]
 
 
-def test_paste_that_begins_with_a_join_is_never_offered_to_the_open_channel(gate, session, chat):
+def test_paste_starting_with_a_join_cannot_be_sent_to_the_current_channel(gate, session, chat):
     enter(gate, session, "/join @bia\n/me one\ntwo")
     assert "Type 1" not in gate.question
     enter(gate, session, "1")

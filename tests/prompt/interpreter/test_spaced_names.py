@@ -28,7 +28,7 @@ def delivered(session):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_overlapping_names_deliver_only_to_the_intended_user(seed):
+def test_direct_message_reaches_the_intended_user_when_names_share_a_prefix(seed):
     chance = random.Random(seed)
     users = sorted({" ".join(chance.choices(WORDS, k=chance.randint(1, 3))) for _ in range(25)})
     for meant in users:
@@ -44,14 +44,14 @@ def test_overlapping_names_deliver_only_to_the_intended_user(seed):
 
 
 @pytest.mark.parametrize("line", ["/message Bia Souza oi", "/message Bia Souza, oi", '/message "Bia Souza" oi'])
-def test_single_matching_name_needs_no_confirmation(line):
+def test_unambiguous_recipient_name_with_spaces_needs_no_confirmation(line):
     session = prompt_with("Bia Souza")
     execute(session, line)
     assert delivered(session) == [("Bia Souza", "oi")]
 
 
 @pytest.mark.parametrize("line", ["/message Bia Souza", "/message Bia souza oi", "/message Bia  Souza: oi"])
-def test_nothing_is_sent_until_the_question_is_answered(line):
+def test_message_with_an_ambiguous_recipient_is_not_sent_until_the_user_chooses(line):
     session = prompt_with("Bia", "Bia Souza")
     assert execute(session, line).text == "Who do you mean? Type 1 for Bia, 2 for Bia Souza, or no to cancel."
     for wrong_answer in ("3", "yes", "the second"):
@@ -61,7 +61,7 @@ def test_nothing_is_sent_until_the_question_is_answered(line):
     assert delivered(session) == []
 
 
-def test_nothing_is_sent_if_the_users_cannot_be_read(monkeypatch):
+def test_direct_message_is_not_sent_if_fetching_the_user_list_times_out(monkeypatch):
     def time_out():
         raise TimedOutError("No answer.", "silence")
 
@@ -72,21 +72,21 @@ def test_nothing_is_sent_if_the_users_cannot_be_read(monkeypatch):
     assert delivered(session) == []
 
 
-def test_history_takes_a_name_with_spaces_before_its_number():
+def test_history_command_accepts_a_name_with_spaces_followed_by_a_count():
     session = prompt_with("Bia", "Bia Souza")
     for text in ("um", "dois"):
         execute(session, f'/message "Bia Souza" {text}')
     assert [message.message for message in execute(session, "/history @Bia Souza 1").messages] == ["dois"]
 
 
-def test_script_sends_to_the_first_word_and_is_warned(caplog):
+def test_script_with_an_ambiguous_recipient_uses_the_first_word_and_logs_a_warning(caplog):
     session = prompt_with("Bia", "Bia Souza", is_person=False)
     execute(session, "/message Bia Souza oi")
     assert delivered(session) == [("Bia", "Souza oi")]
     assert 'write "Bia Souza"' in caplog.text
 
 
-def test_refusal_in_a_script_names_the_longer_name():
+def test_unknown_user_error_in_a_script_suggests_quoting_the_full_name():
     with pytest.raises(RefusedError, match=r"no user 'Bia'.*write \"Bia Souza\""):
         execute(prompt_with("Bia Souza", is_person=False), "/message Bia Souza oi")
 
@@ -104,6 +104,6 @@ def test_login_without_its_slash_is_published_only_after_confirmation(code):
 
 
 @pytest.mark.parametrize("line", ["/slow", "/help slow"])
-def test_first_word_of_a_command_suggests_that_command(line):
+def test_first_half_of_a_hyphenated_command_suggests_the_full_command(line):
     with pytest.raises(UsageError, match="Did you mean /slow-disk"):
         execute(prompt_with(), line)

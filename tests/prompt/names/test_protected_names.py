@@ -79,7 +79,7 @@ def prof(terminal):
     return person
 
 
-def test_code_works_on_a_second_machine_and_leaves_no_trace_there(prof, terminal, tmp_path):
+def test_name_code_logs_in_on_a_second_machine_and_leaves_no_trace_after_logout(prof, terminal, tmp_path):
     ana = terminal("ana", "10.0.0.1")
     ana.sees(QUESTION)
     answer(ana, "", "The name ana is protected. Write down its code")
@@ -101,7 +101,7 @@ def test_code_works_on_a_second_machine_and_leaves_no_trace_there(prof, terminal
     assert not [trace for trace in traces if code[:9] in trace.lower()]
 
 
-def test_teacher_mutes_an_author_gives_a_code_and_frees_a_name(prof, terminal):
+def test_teacher_can_mute_an_author_issue_a_name_code_and_unprotect_a_name(prof, terminal):
     bia = terminal("bia", "10.0.0.1")
     bia.sees(QUESTION)
     answer(bia, "n", "Your name is not protected")
@@ -119,7 +119,7 @@ def test_teacher_mutes_an_author_gives_a_code_and_frees_a_name(prof, terminal):
     assert not code_in(prof.screen.text() + bia.screen.text())
 
 
-def test_script_protects_only_on_request_and_logs_in_with_the_code(cluster):
+def test_script_protects_a_name_only_on_request_and_can_log_in_with_its_code(cluster):
     with connect(cluster, "10.0.0.1") as one, connect(cluster, "10.0.0.2") as other:
         first, second = ChatSession(one), ChatSession(other)
         execute(first, "/login ana")
@@ -146,7 +146,7 @@ def asking(terminal, user, machine):
     return person, re.search(r"digits: (\d{4})", person.sees("digits: "))[1]
 
 
-def test_user_without_the_code_regains_name_and_messages_after_the_teacher_compares_digits(prof, terminal):
+def test_user_who_lost_their_name_code_regains_access_once_the_teacher_confirms(prof, terminal):
     protected(terminal, "ana", "10.0.0.1")
     answer(prof, "/message ana nota 9", "prof → ana: nota 9")
     ana, digits = asking(terminal, "ana", "10.0.0.2")
@@ -179,7 +179,7 @@ def test_teacher_sees_her_own_writes_through_a_follower_that_lags():
 
 
 @pytest.mark.nightly("a second journey of an admitted device; the simulator checks its rules in CI")
-def test_sender_confirms_before_writing_to_an_admitted_device_and_the_owner_reclaims_the_name(prof, terminal):
+def test_direct_message_to_a_name_on_an_unverified_device_requires_confirmation(prof, terminal):
     ana = protected(terminal, "ana", "10.0.0.1")
     answer(prof, "/message ana nota 9", "prof → ana: nota 9")
     code = code_in(answer(ana, "/logout", "Write down your code"))
@@ -198,14 +198,14 @@ def test_sender_confirms_before_writing_to_an_admitted_device_and_the_owner_recl
     assert not re.search("nota 9|segredo", classmate.screen.text())
 
 
-def test_code_is_found_at_a_new_address_and_under_a_new_host_name(prof, terminal, monkeypatch):
+def test_saved_name_code_still_works_after_the_address_and_host_name_change(prof, terminal, monkeypatch):
     monkeypatch.setattr(saved_codes, "is_on_own_disk", lambda folder: True)
     protected(terminal, "ana", "10.0.0.1")
     monkeypatch.setattr(saved_codes.socket, "gethostname", lambda: "wifi-0-23")
     terminal("ana", "10.0.0.1", "another address").sees("Your name is protected")
 
 
-def test_codes_are_not_shared_across_computers_or_clusters(tmp_path, monkeypatch):
+def test_saved_name_codes_are_not_shared_across_computers_or_clusters(tmp_path, monkeypatch):
     monkeypatch.setattr(saved_codes, "is_on_own_disk", lambda folder: False)
     here, there, code = SavedCodes(tmp_path / "here"), SavedCodes(tmp_path / "there"), new_code()
     here.keep("ana", code, "ours")
@@ -214,19 +214,19 @@ def test_codes_are_not_shared_across_computers_or_clusters(tmp_path, monkeypatch
     assert here.code_of("ana") == there.code_of("ana", "ours") == ""
 
 
-def test_errors_quote_the_input_and_a_numbered_list_is_sent_as_text(prof):
+def test_input_that_resembles_a_name_code_is_not_redacted_or_blocked(prof):
     answer(prof, "/class mute biaa", "There is no user 'biaa'")
     answer(prof, "msg1 msg2 msg3 msg4 msg5", "<prof> msg1 msg2")
 
 
-def test_status_gives_only_the_teacher_the_open_requests_for_names(prof, terminal):
+def test_status_shows_pending_name_recovery_requests_only_to_the_teacher(prof, terminal):
     protected(terminal, "ana", "10.0.0.1")
     ana, digits = asking(terminal, "ana", "10.0.0.2")
     assert digits in str(execute(prof.session, "/status").facts["requests"])
     assert "requests" not in execute(ana.session, "/status").facts
 
 
-def test_next_student_gets_neither_the_open_direct_chat_nor_the_code(prof, terminal, tmp_path):
+def test_next_user_of_a_terminal_sees_neither_the_previous_direct_chat_nor_the_name_code(prof, terminal, tmp_path):
     bia = protected(terminal, "bia", "10.0.0.1")
     answer(bia, "/join @prof", "You are in @prof")
     answer(bia, "segredo", "prof: segredo")
@@ -243,7 +243,7 @@ def test_next_student_gets_neither_the_open_direct_chat_nor_the_code(prof, termi
     answer(duda, "bia", "Type the code for bia")
 
 
-def test_refused_login_keeps_the_previous_code_until_a_login_succeeds(prof, terminal):
+def test_previous_users_name_code_is_kept_until_another_login_succeeds(prof, terminal):
     other_code = protected(terminal, "bia", "10.0.0.2").session.chat.codes.of("bia")
     ana = protected(terminal, "ana", "10.0.0.1")
     ana.types("/login Ana\r")
@@ -255,7 +255,7 @@ def test_refused_login_keeps_the_previous_code_until_a_login_succeeds(prof, term
     assert (ana.session.user, ana.session.memory.has_code("ana")) == ("bia", False)
 
 
-def test_two_clusters_at_one_address_keep_their_own_codes(tmp_path):
+def test_name_codes_are_saved_separately_for_clusters_at_the_same_address(tmp_path):
     saved = SavedCodes(tmp_path / "here")
     codes = {cluster: new_code() for cluster in ("morning", "evening", "night")}
     for cluster in (*codes, "morning"):
@@ -265,7 +265,7 @@ def test_two_clusters_at_one_address_keep_their_own_codes(tmp_path):
     assert {cluster: saved.code_of("ana", cluster) for cluster in codes} == codes | {"morning": ""}
 
 
-def test_code_for_an_unknown_cluster_survives_another_class(tmp_path):
+def test_name_code_saved_without_a_cluster_id_survives_logging_out_of_another_cluster(tmp_path):
     saved, old_code = SavedCodes(tmp_path / "here"), new_code()
     saved.keep("ana", old_code)
     saved.keep("ana", new_code(), "evening")
@@ -273,7 +273,7 @@ def test_code_for_an_unknown_cluster_survives_another_class(tmp_path):
     assert saved.code_of("ana", "morning") == old_code
 
 
-def test_code_works_in_a_restored_backup_which_has_another_id(prof, terminal):
+def test_saved_name_code_works_on_a_restored_cluster_with_a_different_id(prof, terminal):
     memory = (ana := protected(terminal, "ana", "10.0.0.1")).session.memory
     code = ana.session.chat.codes.of("ana")
     memory.keep_code("ana", "")

@@ -30,13 +30,13 @@ def test_line_mode_keeps_a_pasted_direct_message_together(terminal):
     "inputs",
     [["/publish geral a\n", "/quit\n"], ["/message bia\n/quit\n"], ["/message bia a\nsecret\n/quit\n"]],
 )
-def test_line_mode_separates_a_burst_only_if_every_line_is_a_complete_command(terminal, inputs):
+def test_basic_terminal_splits_a_paste_only_if_every_line_is_a_complete_command(terminal, inputs):
     window, stdin, _stdout = terminal
     os.write(window, "".join(inputs).encode())
     assert _with_pasted_lines(stdin.readline(), stdin) == inputs
 
 
-def test_last_pasted_line_is_noticed_before_its_enter(terminal):
+def test_pending_terminal_input_is_detected_before_its_newline_arrives(terminal):
     window, stdin, _stdout = terminal
     assert not has_waiting_input(stdin)
     os.write(window, b"last")

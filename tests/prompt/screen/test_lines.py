@@ -54,7 +54,7 @@ def test_text_that_was_not_sent_is_shown_again_with_the_reason(run, chat):
     assert run("/help kill\noi\n")[2] == "Not sent: oi\nYou are not logged in: type /login and your name first.\n"
 
 
-def test_same_commands_succeed_in_a_second_session(run, chat):
+def test_same_chat_script_can_be_run_twice(run, chat):
     chat.rooms.clear()
     for times in (1, 2):
         status, output, errors = run(ACCEPTANCE)

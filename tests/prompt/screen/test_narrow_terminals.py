@@ -23,7 +23,7 @@ def test_help_page_has_one_heading_and_loses_no_words(page, lang, columns):
     assert all(width(line) <= columns or len(line.split()) == 1 for line in lines)
 
 
-def test_copyable_value_stays_on_one_line():
+def test_command_meant_for_copying_is_not_wrapped_in_a_narrow_terminal():
     command = f"coreto server --host 10.0.0.1 --join {'A' * 60} --name NAME"
     assert render(Facts("To run", (Fact("server", "here", command, is_copied=True),)), 80)[1].endswith(command)
 

@@ -80,7 +80,7 @@ def test_up_command_restarts_a_closed_cluster_with_the_same_data(chat, control, 
     assert "with the same data" in stdout.getvalue()
 
 
-def test_line_mode_says_that_a_code_stays_on_the_screen(session):
+def test_basic_terminal_warns_that_the_name_code_remains_visible(session):
     session.name_dialogue.is_with_person = True
     session.control = None
     for line in ("/login ana", "/protect", "/protect"):

@@ -17,7 +17,7 @@ from tests.support.waiting import STATE_SECONDS
 
 
 @pytest.mark.processes
-def test_help_and_heal_begin_while_a_pause_waits_for_a_slow_disk(monkeypatch):
+def test_help_and_heal_commands_run_while_a_pause_command_waits_for_a_slow_disk(monkeypatch):
     monkeypatch.setattr("coreto.launcher.admin.injector.COMMAND_TIMEOUT", 0.2)
     is_writing, delay_write = threading.Event(), StorageFaults._delay_write
     monkeypatch.setattr(StorageFaults, "_delay_write", lambda disk: is_writing.set() or delay_write(disk))

@@ -76,7 +76,7 @@ def test_status_line_describes_a_problem(view, words):
     assert view.problem == words
 
 
-def test_broker_on_the_side_of_the_minority_is_named_as_the_cause():
+def test_status_line_warns_when_the_broker_is_on_the_minority_side_of_a_partition():
     view = view_of(assess(msgspec.structs.replace(observed(cut_off=["s1"]), broker="refuses")))
     assert view.problem == "messages that go through the broker may fail"
 
@@ -90,7 +90,7 @@ def test_status_line_names_the_dead_server_during_a_partition(session, chat, con
     assert status_line(session, 60).endswith("no quorum · s1 cut off, s2 cut off, s3 down")
 
 
-def test_cut_off_server_is_shown_without_an_injected_fault(session, chat):
+def test_status_line_shows_a_cut_off_server_even_if_no_fault_was_injected(session, chat):
     session.refresh()
     chat.hearing = {"s1": False}
     session.refresh()
@@ -105,7 +105,7 @@ def test_status_of_an_external_server_is_not_shown_as_a_problem():
     assert view_of(ClusterState("external")).problem == ""
 
 
-def test_cut_from_the_proxy_and_its_end_are_reported(session, chat, monkeypatch):
+def test_losing_and_regaining_contact_with_the_proxy_are_both_reported(session, chat, monkeypatch):
     session.refresh()
     told = chat._told()
     for reaches_proxy in (False, False, True):
@@ -116,7 +116,7 @@ def test_cut_from_the_proxy_and_its_end_are_reported(session, chat, monkeypatch)
     assert healed == "The servers can reach the proxy again."
 
 
-def test_regular_check_does_not_overtake_a_manual_one_waiting_for_the_proxy(session, chat, monkeypatch):
+def test_periodic_health_check_does_not_override_a_manual_check_in_progress(session, chat, monkeypatch):
     def check_cluster(*arguments, is_regular, check_cluster=chat.check_cluster):
         result = check_cluster(*arguments, is_regular=is_regular)
         if is_regular:
@@ -140,7 +140,7 @@ def news_after(*changes):
     return [notice.split(":")[0] for notice in notices.take_news()]
 
 
-def test_cut_from_the_proxy_is_not_reported_while_the_servers_connect_again():
+def test_servers_reconnecting_to_the_proxy_one_by_one_cause_no_extra_notices():
     both, one = {"cut_from_proxy": ("s1", "s2")}, {"cut_from_proxy": ("s2",)}
     assert news_after(one, {}) == []
     cut, healed = news_after(both, both, one, one, {})
@@ -150,7 +150,7 @@ def test_cut_from_the_proxy_is_not_reported_while_the_servers_connect_again():
     )
 
 
-def test_end_of_a_cut_is_reported_with_a_voter_down_but_not_with_a_silent_proxy():
+def test_proxy_reconnection_is_reported_with_a_voter_down_but_not_if_the_proxy_is_down():
     cut = {"cut_from_proxy": ("s2",)}
     assert news_after(cut, cut, {"has_proxy": False}) == [
         "The proxy is cut off from s2, but the coordinator can reach it."
@@ -165,7 +165,7 @@ def test_new_coordinator_is_reported_while_the_reference_is_silent():
     assert news == ["Problem", "s2 is the coordinator now, in epoch 5.s2."]
 
 
-def test_servers_command_agrees_with_the_status_line_under_a_cut(session, chat, monkeypatch):
+def test_servers_command_agrees_with_the_status_line_during_a_partition(session, chat, monkeypatch):
     """The coordinator's own port does not answer the survey, and the server that is cut off claims its former role."""
     chat.hearing = {"s1": False}
     s1, s2, s3 = chat.survey()
@@ -182,7 +182,7 @@ def test_servers_command_agrees_with_the_status_line_under_a_cut(session, chat, 
     ]
 
 
-def test_check_that_began_earlier_does_not_replace_a_later_one(session, chat, monkeypatch):
+def test_stale_health_check_result_does_not_replace_a_newer_one(session, chat, monkeypatch):
     old_result, check_cluster = chat.check_cluster(), chat.check_cluster
 
     def slow_check(*_arguments, **_options):
@@ -242,7 +242,7 @@ def test_status_line_shows_problems_of_the_machine(session, control):
     assert "The disk that holds data is almost full (80 MB free)" in status_line(session)
 
 
-def test_stopped_server_is_counted_and_reported_by_name(session, chat):
+def test_status_reports_a_stopped_server_by_name_and_updates_the_alive_count(session, chat):
     session.control = None
     session.refresh()
     chat.alive = ("s2", "s3")
@@ -287,7 +287,7 @@ def test_number_of_servers_is_reported_after_a_server_was_added(session, monkeyp
     assert session.notices.take_news() == ["4 of 4 servers are alive."]
 
 
-def test_notice_counts_voters_where_a_learner_runs_too():
+def test_server_down_notice_counts_only_voters_if_the_cluster_has_a_learner():
     states = [assess(observed(alive)) for alive in (VOTERS, VOTERS[1:])]
     notices = Notices()
     notices.compare(*(view_of(msgspec.structs.replace(state, learners={"s4": "alive"})) for state in states))

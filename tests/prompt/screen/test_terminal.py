@@ -125,7 +125,7 @@ def test_many_messages_do_not_change_the_typed_line(ana, chat, message):
     ana.has_typed("ana> half a line")
 
 
-def test_own_message_is_shown_among_any_number_of_others(ana, chat, message):
+def test_own_message_is_shown_even_during_a_flood_of_other_messages(ana, chat, message):
     chat.before_publish = lambda: chat.arrived.extend(
         message("geral", "bia", f"flood {number}", number) for number in range(1, 500)
     )
@@ -351,7 +351,7 @@ def test_status_line_shows_changes_in_the_cluster(person, chat, monkeypatch):
     ana.sees("The problem has been resolved.")
 
 
-def test_messages_in_other_channels_are_counted_and_personal_ones_are_shown(ana, chat):
+def test_messages_in_other_channels_count_as_unread_and_mentions_are_shown_immediately(ana, chat):
     chat.rooms["lab"] = []
     ana.types(f"/join lab{ENTER}/join geral{ENTER}")
     ana.sees("You are in lab")
@@ -513,7 +513,7 @@ def test_escape_closes_the_menu(ana):
 
 
 @pytest.mark.parametrize("paste", [PASTE, "{}"], ids=["bracketed", "unmarked"])
-def test_paste_that_quotes_a_command_waits_for_an_answer(paste, ana, chat, monkeypatch):
+def test_paste_containing_a_command_asks_for_confirmation_before_sending(paste, ana, chat, monkeypatch):
     monkeypatch.setattr("coreto.prompt.screen.key_bindings.PASTE_GAP_SECONDS", 0)
     ana.types("/message bia " + paste.format("look:\r/quit\r\twhy?") + ENTER)
     ana.sees("Nothing has been sent yet")
@@ -523,7 +523,7 @@ def test_paste_that_quotes_a_command_waits_for_an_answer(paste, ana, chat, monke
     assert stored_texts(chat) == (["look:\n/quit\n\twhy?"], [])
 
 
-def test_commands_that_a_program_types_at_once_run_one_by_one(ana):
+def test_commands_typed_in_a_single_burst_are_executed_one_by_one(ana):
     ana.types("/publish geral um\r/mistyped\r/publish geral dois\r/publish geral x")
     ana.sees("<ana> um")
     ana.sees("<ana> dois")
@@ -616,7 +616,7 @@ def test_colour_codes_in_an_unmarked_paste_are_dropped(ana, chat):
     assert stored_texts(chat) == (["red\ngreen"], [])
 
 
-def test_escape_cancels_the_question_about_a_paste(ana, chat):
+def test_escape_key_cancels_the_paste_confirmation(ana, chat):
     ana.types(PASTE.format("look:\r/quit") + ENTER)
     ana.sees("Nothing has been sent yet")
     ana.types("\x1b")

@@ -9,7 +9,7 @@ from coreto.prompt.errors import UsageError
 from coreto.prompt.tap.project_commands import TappedProject
 
 
-def test_count_beyond_the_limit_is_refused_despite_leading_zeros():
+def test_messages_command_refuses_an_oversized_count_with_leading_zeros():
     project = TappedProject(SimpleNamespace(lock=nullcontext(), containers=()), summary=None)
     with pytest.raises(UsageError, match="from 1 to 200"):
         project.execute("/messages 000000001999")

@@ -30,13 +30,13 @@ def test_status_is_accurate_and_complete_for_a_reachable_majority():
     ],
     ids=", ".join,
 )
-def test_status_is_accurate_and_complete_after_fixed_steps(steps):
+def test_status_is_accurate_and_complete_after_scripted_fault_sequences(steps):
     false_statements, counts = campaign([284], steps)
     assert false_statements == []
     assert counts["unknown with a reachable majority"] == 0
 
 
-def test_broker_only_prompt_does_not_claim_a_complete_log_right_after_a_wipe():
+def test_status_via_the_broker_does_not_show_a_just_wiped_server_as_caught_up():
     world = World(0)
     prompt = Prompt(world, "behind a firewall", has_supervisor=False, has_ports=False)
     world.write()

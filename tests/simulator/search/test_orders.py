@@ -15,13 +15,13 @@ SEEDS_PER_MUTANT = 2000
 
 
 @pytest.mark.parametrize("first", range(0, repetitions(7) * SEEDS_PER_TEST, SEEDS_PER_TEST))
-def test_no_order_of_events_breaks_a_rule(first):
+def test_random_event_orderings_violate_no_invariant(first):
     seed, trial = search(range(first, first + SEEDS_PER_TEST))
     assert not trial.failure, failure_script(seed, trial)
 
 
 @pytest.mark.parametrize(("rule", "first"), FIRST_SEEDS.items())
-def test_search_finds_the_mutant(rule, first, record_property):
+def test_event_order_search_finds_a_violation_when_a_protocol_rule_is_disabled(rule, first, record_property):
     with without(rule):
         seed, trial = search(range(first, first + SEEDS_PER_MUTANT))
     assert isinstance(trial.failure, AssertionError)
@@ -30,7 +30,7 @@ def test_search_finds_the_mutant(rule, first, record_property):
         record_property(rule, f"set its seed in FIRST_SEEDS to {seed}")
 
 
-def test_failure_is_printed_as_a_short_script_that_can_be_played(tmp_path, capsys):
+def test_event_order_search_prints_a_failure_as_a_short_replayable_script(tmp_path, capsys):
     assert main(["--without", "D1 for promises"]) == 1
     file = tmp_path / "found.txt"
     file.write_text(capsys.readouterr().out, "utf-8")
@@ -41,12 +41,12 @@ def test_failure_is_printed_as_a_short_script_that_can_be_played(tmp_path, capsy
     assert len(game.steps) <= 5
 
 
-def test_seed_always_produces_the_same_script():
+def test_event_order_search_produces_the_same_script_for_the_same_seed():
     trial = run_seed(1)
     assert trial.commands == run_seed(1).commands == replay(trial.steps).commands
 
 
-def test_cluster_that_does_not_recover_is_a_failure(monkeypatch):
+def test_event_order_search_fails_if_the_cluster_does_not_recover(monkeypatch):
     monkeypatch.setattr("tests.simulator.search.trial.RECOVERY_SECONDS", 3)
     assert replay(["stage 3 strict", "crash s1", RECOVER]).verdict is None
     assert replay(["stage 3 strict", "pause s1", RECOVER]).verdict == "ExpectationError"

@@ -20,7 +20,7 @@ from tests.support.variants import marked
         but=["coordinator-killed"],
     ),
 )
-def test_verdict_of_a_scenario_is_valid_if_the_log_is_in_nats(name):
+def test_scenario_passes_with_the_log_stored_in_nats(name):
     options = RunOptions(name, "en", PromptRunner(), lambda _line: None, nowhere, OWN)
     report = run_scenario(read(name, PromptRunner()), options)
     assert (report.verdict, list(report.why_unknown)) == ("valid", [])

@@ -45,24 +45,24 @@ def shown(part):
     return {kind for kind in ("rank", "leave", "hello") if f">{kind}<" in document}
 
 
-def test_picture_begins_and_ends_with_the_given_events():
+def test_scenario_diagram_starts_and_ends_at_the_given_events():
     assert shown(PicturePart(begin=PAUSED, end={**PAUSED, "on": False})) == {"leave", "hello"}
     assert shown(PicturePart(begin=PAUSED)) == {"leave", "hello", "rank"}
     assert shown(PicturePart(end=PAUSED)) == {"rank"}
 
 
-def test_picture_is_refused_if_its_last_event_comes_before_its_first_event():
+def test_scenario_diagram_is_refused_if_its_end_event_precedes_its_start_event():
     late = PicturePart(begin={"event": "role_changed", "name": "{first}"}, end=PAUSED)
     with pytest.raises(NothingToShowError, match="pause"):
         shown(late)
 
 
-def test_picture_includes_the_requested_seconds_before_and_after_its_events():
+def test_scenario_diagram_includes_the_requested_seconds_before_and_after_its_events():
     assert "rank" in shown(PicturePart(begin=PAUSED, end={**PAUSED, "on": False}, before=1.5))
     assert "rank" in shown(PicturePart(begin=PAUSED, end={**PAUSED, "on": False}, after=2.5))
 
 
-def test_picture_contains_only_the_given_lanes_and_kinds_of_events():
+def test_scenario_diagram_contains_only_the_selected_lanes_and_message_kinds():
     assert shown(PicturePart(begin=PAUSED, lanes=("{first}", "{second}"))) == {"leave", "rank"}
     assert shown(PicturePart(begin=PAUSED, kinds=("hello",))) == {"hello"}
 
@@ -75,7 +75,7 @@ def test_new_replica_is_drawn_on_the_lane_of_its_server():
     assert "no arrival" not in document
 
 
-def test_plots_end_at_the_last_event_of_the_picture():
+def test_scenario_plot_stops_at_the_configured_end_event():
     entries = (AppliedEntry(0, 0, "publish"),)
     run = [Applied(role="server", lane="s1", name="s1", time=at, first=int(at), entries=entries) for at in (1.0, 2.5)]
     whole = draw(PicturePart(plots=("log",)), [*run, fault(9.0)], NAMES, "a title")
@@ -83,6 +83,6 @@ def test_plots_end_at_the_last_event_of_the_picture():
     assert ("8.0 s" in whole, "2.0 s" in part) == (True, True)
 
 
-def test_picture_that_needs_a_missing_event_gives_a_clear_error():
+def test_scenario_diagram_that_refers_to_a_missing_event_gives_a_clear_error():
     with pytest.raises(NothingToShowError, match="halted"):
         shown(PicturePart(begin={"event": "halted"}))

@@ -85,7 +85,7 @@ def test_error_in_a_scenario_is_reported_with_line_and_key(old, new, key, word):
         ('plots = ["log"]', 'lanes = ["s1"]', "picture.lanes", "diagrams"),
     ],
 )
-def test_contradictory_keys_of_a_picture_are_reported_with_line_and_key(first, second, key, word):
+def test_conflicting_diagram_options_in_a_scenario_are_reported_with_line_and_key(first, second, key, word):
     text = GOOD.replace('around = "coordinator"', f"{first}\n{second}")
     [(line, reported_key, message)] = problems(text)
     assert (line, reported_key) == (line_of(text, second), key)
@@ -104,7 +104,7 @@ def test_all_errors_of_a_scenario_are_reported_in_order():
 
 
 @pytest.mark.parametrize("written", ["pt", "en"])
-def test_scenario_in_one_language_is_shown_to_readers_of_both(written):
+def test_scenario_written_in_one_language_falls_back_to_it_for_all_readers(written):
     text = f"""scenario = 1
         title.{written} = "Um"
         explanation.{written} = "Dois"
@@ -117,7 +117,7 @@ def test_scenario_in_one_language_is_shown_to_readers_of_both(written):
         assert [part.in_language(language) for part in parts] == ["Um", "Dois", ("Três",), ("Quatro?",), ("Cinco",)]
 
 
-def test_title_in_no_language_is_reported_with_line_and_key():
+def test_empty_scenario_title_is_reported_with_line_and_key():
     text = re.sub(r"\[title\]\n.*\n.*\n", "[title]\n", GOOD)
     [(line, key, message)] = problems(text)
     assert (line, key) == (line_of(text, "[title]"), "title")
@@ -156,7 +156,7 @@ def test_error_for_an_unknown_cluster_setting_suggests_a_similar_name():
 
 
 @pytest.mark.parametrize(("broken", "word"), [("stored", "cannot expect"), ("wall_clok", "wall_clock")])
-def test_expecting_a_mandatory_or_unknown_rule_to_fail_is_an_error(broken, word):
+def test_scenario_may_not_expect_a_violation_of_a_mandatory_or_unknown_rule(broken, word):
     text = f'{GOOD.partition("[[expect")[0]}\n[expect]\nbreak = ["{broken}"]\n'
     [(_line, key, message)] = problems(text)
     assert key == "expect.break[1]"

@@ -156,7 +156,7 @@ def without_happenings(name):
     return msgspec.structs.replace(scenario, expect=msgspec.structs.replace(scenario.expect, happen=()))
 
 
-def test_verdict_is_valid_if_every_rule_gives_the_expected_result():
+def test_scenario_passes_if_every_rule_has_the_expected_result():
     assert verdict(without_happenings("coordinator-killed"), sound()) == "valid"
 
 
@@ -173,7 +173,7 @@ def test_run_is_invalid_if_an_expected_event_does_not_occur():
 
 
 @pytest.mark.parametrize(("killed", "wanted"), [("s3", "invalid"), ("s2", "valid")])
-def test_placeholder_in_a_forbidden_event_resolves_to_its_server(killed, wanted):
+def test_server_placeholder_is_resolved_when_matching_a_forbidden_event(killed, wanted):
     scenario, evidence = without_happenings("coordinator-killed"), sound()
     expect = msgspec.structs.replace(scenario.expect, never=({"event": "fault_changed", "target": "{first}"},))
     evidence.events = [FaultChanged(role="cluster", lane="cluster", fault="kill", target=killed, time=2.0)]

@@ -169,7 +169,7 @@ class TestWithOneLineChanged:
         )
         assert ":" in assert_broken(run(scenario), "never").message
 
-    def test_rule_that_holds_although_it_should_be_violated_makes_a_run_invalid(self, soon):
+    def test_scenario_fails_if_a_rule_expected_to_be_violated_holds(self, soon):
         scenario = altered("lamport-and-wall-clock", '"/skew {first} -3s"', '"/skew {first} +3s"')
         assert_not_as_wanted(run(scenario), "wall_clock")
 

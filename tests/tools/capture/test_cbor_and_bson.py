@@ -24,7 +24,7 @@ VALUES = st.recursive(
 
 @pytest.mark.parametrize("name", LIBRARIES)
 @given(value=VALUES)
-def test_any_value_is_encoded_and_decoded_like_the_library(name, value):
+def test_cbor_and_bson_codecs_agree_with_the_reference_libraries(name, value):
     encode, decode = LIBRARIES[name]
     message = {"a": value, "b": [1, None], "c": value}
     assert FORMATS[name].decode(encode(message)) == message
@@ -83,7 +83,7 @@ def test_truncated_oversized_or_too_deep_body_is_refused(name):
 
 
 @pytest.mark.parametrize("name", LIBRARIES)
-def test_format_is_read_without_its_library(monkeypatch, name):
+def test_cbor_and_bson_are_decoded_without_their_libraries_installed(monkeypatch, name):
     body = LIBRARIES[name][0]({"a": 1})
     for library in ("cbor2", "bson"):
         monkeypatch.setitem(sys.modules, library, None)

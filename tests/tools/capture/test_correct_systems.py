@@ -10,7 +10,7 @@ from tests.tools.check.system.measure.seeds import case_of, recording_of
     [(76, {"AliveOnTopic", "UnnamedOneof"}), (196, {"Array", "Sequence"})],
     ids=["alive", "lists"],
 )
-def test_messages_without_field_names_cause_no_finding_about_clocks_or_coordinators(seed, disguises):
+def test_traffic_without_field_names_causes_no_false_clock_or_coordinator_findings(seed, disguises):
     case = case_of(seed)
     assert disguises <= {one.name for one in case.disguises}
     codes = {found.code for found in recording_of(case).tap.summary().findings}

@@ -14,11 +14,11 @@ TRACES = {
 
 
 @pytest.mark.parametrize(("error", "frame"), TRACES.values(), ids=TRACES)
-def test_error_above_a_long_trace_is_shown(error, frame):
+def test_crash_log_excerpt_keeps_the_error_line_above_a_long_stack_trace(error, frame):
     assert with_error(["started", error, *[frame] * 20, "bye"], 6) == [error, frame, GAP, frame, frame, "bye"]
 
 
 @pytest.mark.parametrize("last", ["KeyError: 'user'", "bye"])
-def test_log_that_ends_with_its_error_or_has_none_shows_its_last_lines(last):
+def test_crash_log_excerpt_shows_the_last_lines_if_the_error_is_last_or_absent(last):
     log = ["Traceback (most recent call last):", *['  File "server.py", line 3'] * 20, last]
     assert with_error(log, 6) == log[-6:]

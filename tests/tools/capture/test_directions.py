@@ -18,7 +18,7 @@ def roles_of(wire):
 
 
 @pytest.mark.parametrize(("back", "worker"), [("DEALER", "ROUTER"), ("DEALER", "DEALER"), ("ROUTER", "DEALER")])
-def test_dealer_without_an_empty_frame_is_paired_through_a_broker(back, worker):
+def test_replies_are_matched_to_dealer_requests_that_lack_a_delimiter_frame(back, worker):
     wire = Wire()
     server, inner = wire.connect(ALFA, worker, BROKER, back, 5556)
     clients = [wire.connect(address, "DEALER", BROKER, "ROUTER") for address in (ANA, BIA)]
@@ -47,7 +47,7 @@ def test_dealer_and_router_that_alternate_are_client_and_server():
     assert roles_of(wire) == {ANA: "client", ALFA: "server"}
 
 
-def test_non_alternating_reports_and_commands_are_not_requests():
+def test_dealer_router_messages_that_do_not_alternate_are_not_classified_as_requests():
     wire = Wire()
     near, far = wire.connect(ANA, "DEALER", ALFA, "ROUTER")
     for turn in range(20):
@@ -71,7 +71,7 @@ def test_worker_that_sends_first_gets_requests_and_its_heartbeats_are_not_replie
     assert [one.pattern for one in messages_of(wire)[1:]] == ["request", "request", "message", "reply", "reply"] * 3
 
 
-def test_several_replies_belong_to_one_request():
+def test_several_replies_can_be_matched_to_one_captured_request():
     wire = Wire()
     near, far = wire.connect(ANA, "DEALER", ALFA, "ROUTER")
     near.send(b"", b"stream")
@@ -116,7 +116,7 @@ def test_sub_pub_proxy_is_detected_whichever_side_binds(proxy_listens):
     assert roles_of(wire)[PROXY] == "proxy"
 
 
-def test_bot_that_crashed_before_its_address_was_known_keeps_its_traffic():
+def test_traffic_is_attributed_to_a_bot_that_crashed_before_its_address_was_known():
     tap = Tap(names={BROKER: "broker", ALFA: "alfa", BETA: "beta", BIA: "bia"})
     system = System()
     first = next(one.time for one in system.wire.packets if one.source[0] == ANA)
@@ -126,7 +126,7 @@ def test_bot_that_crashed_before_its_address_was_known_keeps_its_traffic():
     assert [(host.address, host.role) for host in tap.summary().hosts if host.name == "bot"] == [(ANA, "client")]
 
 
-def test_replica_that_crashed_before_it_connected_has_the_role_of_the_others():
+def test_container_that_crashed_before_connecting_gets_the_role_of_its_sibling_replicas():
     tap = Tap(names={ANA: "bot-1"})
     tap.started("bot-2", BEGAN - 2)
     tap.exited("bot-2", 1, BEGAN - 1)
@@ -137,7 +137,7 @@ def test_replica_that_crashed_before_it_connected_has_the_role_of_the_others():
 
 
 @pytest.mark.parametrize(("name", "count"), [("coreto", 0), ("bot", 1)])
-def test_no_finding_blames_a_visitor_to_a_running_project(name, count):
+def test_no_finding_blames_a_host_that_is_not_part_of_the_project(name, count):
     system, tap = System().chat(20), Tap(names={BIA: name})
     tap.started("broker", BEGAN)
     system.deaf.add("bia")

@@ -83,7 +83,7 @@ def test_last_request_in_a_slow_system_gets_the_same_timeout_as_the_others(secon
     assert [found.code for found in tapped(wire).summary().findings] == codes
 
 
-def test_late_reply_withdraws_the_finding():
+def test_late_reply_clears_the_unanswered_request_finding():
     wire, events = Wire(), []
     tap = Tap(events.append)
     near, far = wire.connect("10.0.0.1", "REQ", "10.0.0.2", "REP")
@@ -126,7 +126,7 @@ def test_decreasing_lamport_timestamp_is_reported(system):
     assert findings(system) == [f"ana's Lamport timestamp dropped from {before} to 3 in messages to broker."]
 
 
-def test_server_that_restarts_from_zero_gives_no_finding(system):
+def test_lamport_clock_reset_by_a_server_restart_is_not_reported(system):
     system.kill("beta")
     system.chat().start("beta")
     assert findings(system.chat()) == []
@@ -172,7 +172,7 @@ def test_two_running_servers_that_announce_themselves_are_reported(system):
 @pytest.mark.parametrize(
     "how", ["killed", "restarted", "names the other", "clock", "sync", "asks the broker", "silent"]
 )
-def test_stopped_or_yielding_coordinator_is_not_a_rival(system, how):
+def test_coordinator_that_stopped_or_stepped_down_is_not_reported_as_split_brain(system, how):
     system.announce("alfa")
     system.chat(20)
     if how in ("killed", "restarted"):
@@ -218,7 +218,7 @@ def test_name_that_never_resolves_is_reported_once(system, answered):
     assert findings(system) == ["alfa cannot resolve the host name “pubsub”."]
 
 
-def test_live_tap_reports_an_unknown_host_immediately_unless_it_is_a_replica():
+def test_unresolvable_host_is_reported_immediately_unless_it_names_a_replicated_service():
     wire, tap = Wire(), Tap(names={SERVERS["alfa"]: "bot"})
     for name in ("bot", "server-1"):
         tap.started(name, BEGAN)
@@ -243,7 +243,7 @@ def test_port_that_keeps_refusing_connections_is_reported_until_it_accepts_one(s
     assert findings(system) == []
 
 
-def test_container_that_exits_is_a_finding_with_its_last_lines_unless_it_was_killed():
+def test_container_exit_is_reported_with_its_last_log_lines_unless_it_was_killed():
     events = []
     tap = Tap(events.append)
     for name in ("bot", "server"):

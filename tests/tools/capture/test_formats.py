@@ -45,7 +45,7 @@ def stamped(seconds):
         (b"\0\0", "bytes", b"\0\0", ""),
     ],
 )
-def test_body_is_decoded(body, form, value, kind):
+def test_captured_payload_is_decoded_into_format_value_and_kind(body, form, value, kind):
     payload = read_payload(body, decoder())
     assert (payload.format, payload.value, payload.kind) == (form, value, kind)
 
@@ -67,7 +67,7 @@ def test_body_is_decoded(body, form, value, kind):
         (protobuf({1: "a"}), ("2",), 3, protobuf({1: "a", 2: 3})),
     ],
 )
-def test_replace_changes_one_field_and_keeps_its_type(body, path, value, changed):
+def test_replacing_a_payload_field_keeps_its_type_and_the_other_fields(body, path, value, changed):
     assert read_payload(body, decoder()).codec.replace(body, path, value) == changed
 
 
@@ -75,7 +75,7 @@ def test_messagepack_string_of_any_length_is_not_mistaken_for_plain_text():
     assert {read_payload(msgpack.packb("a" * size), decoder()).format for size in range(1, 300)} == {"msgpack"}
 
 
-def test_replace_follows_the_names_of_a_schema():
+def test_protobuf_fields_can_be_replaced_by_their_schema_names():
     body = protobuf({1: 1, 2: {1: "ana"}})
     codec = read_payload(body, decoder(PROTO), pattern="request").codec
     for path, value in [(("login", "user"), "beatriz"), (("type",), "BAD"), (("clock",), 9)]:
@@ -101,7 +101,7 @@ def test_path_to_a_missing_field_is_refused(body, path):
     ],
     ids=range(5),
 )
-def test_oneof_member_is_used_as_the_kind_only_with_a_schema(proto, fields, member, kind):
+def test_protobuf_oneof_gives_the_message_kind_only_if_a_schema_is_available(proto, fields, member, kind):
     payload = read_payload(protobuf(fields), decoder(proto))
     assert (payload.member, payload.kind) == (member, kind)
 
@@ -123,7 +123,7 @@ ENCODERS = {
 
 
 @pytest.mark.parametrize("form", ENCODERS)
-def test_library_can_decode_its_own_body_after_a_replacement(form):
+def test_payload_with_replaced_fields_is_still_readable_by_its_original_library(form):
     encode, decode = ENCODERS[form]
     payload = read_payload(encode(MESSAGE), decoder())
     assert (payload.format, payload.value, payload.kind) == (form, MESSAGE, "say")
@@ -160,13 +160,13 @@ def test_time_type_is_read_and_written_as_unix_seconds(body, proto):
     ],
     ids=range(6),
 )
-def test_special_types_become_plain_values(body, value):
+def test_format_specific_payload_types_are_decoded_to_plain_values(body, value):
     assert repr(read_payload(body, decoder()).value) == repr(value)
 
 
 @pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
 @pytest.mark.parametrize("text", ['{"op": "%s"}', '\ufeff{"op": "%s"}', '\ufeff\r\n{"op": "%s"}\0'])
-def test_json_in_utf_16_is_read_and_changed(encoding, text):
+def test_utf16_json_payload_can_be_decoded_and_modified(encoding, text):
     body = (text % "ação").encode(encoding)
     payload = read_payload(body, decoder())
     assert (payload.format, payload.value) == ("json", {"op": "ação"})
@@ -206,7 +206,7 @@ def test_pickle_that_would_run_code_is_only_described(tmp_path):
 
 
 @pytest.mark.parametrize("encode", [pickle.dumps, lambda value: cbor2.dumps({"a": value}, value_sharing=True)])
-def test_value_that_repeats_its_parts_endlessly_stays_bytes(encode):
+def test_circular_or_exponentially_nested_payload_is_left_undecoded(encode):
     doubled, circle = [], []
     circle.append(circle)
     for _level in range(60):
@@ -226,7 +226,7 @@ def counted(*bodies):
     return census
 
 
-def test_each_reason_for_unread_payloads_gets_one_sentence():
+def test_undecodable_payloads_are_summarised_in_one_sentence_per_reason():
     good, text = msgpack.packb(MESSAGE), b'{"op": "say"}'
     census = counted(*[good] * 9, good[:-3], good[:-4], text, text[:-2], b"\x06\x00ana", bytes(300_000))
     assert census.problems() == [
@@ -245,7 +245,7 @@ def test_random_bytes_are_not_reported_as_a_format_or_as_damaged():
 
 
 @pytest.mark.parametrize("order", [1, -1])
-def test_copies_of_a_proto_file_give_only_the_names_on_which_they_agree(order):
+def test_conflicting_proto_files_provide_only_the_field_names_they_agree_on(order):
     schema = Schema()
     today = "enum Op { NO = 0; SAY = 1; } message M { Op op = 1; string text = 2; int32 clock = 3; int64 at = 4; }"
     older = "enum Op { NO = 0; JOIN = 1; } message M { Op op = 1; string user = 2; string at = 4; }"
@@ -269,7 +269,7 @@ def test_nested_type_does_not_get_another_types_field_names():
         (lambda fields: b"\x06" + struct.pack(">I", fields["n"]), ["bytes"], None, "unread"),
     ],
 )
-def test_lamport_field_is_found_or_reported_as_unreadable(encode, formats, field, reason):
+def test_lamport_field_is_detected_unless_the_payload_format_is_unreadable(encode, formats, field, reason):
     wire = Wire()
     near, far = wire.connect("10.0.0.9", "REQ", "10.0.0.8", "REP", 7000)
     for turn in range(40):

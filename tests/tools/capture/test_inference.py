@@ -31,7 +31,7 @@ def roles_of(capture, **options):
 
 
 @pytest.mark.parametrize(("form", "field"), [("msgpack", "tick"), ("json", "tick"), ("protobuf", "6")])
-def test_whole_system_is_understood_without_knowing_its_format(form, field):
+def test_roles_clock_and_coordinator_are_inferred_from_traffic_in_any_format(form, field):
     system = System(form).chat()
     system.announce("beta")
     summary = tapped(system.chat().wire).summary()
@@ -50,13 +50,13 @@ def test_clock_is_found_in_protobuf_types_with_different_field_numbers():
         assert tap.meaning.clock(one).value == one.value["5" if one.pattern == "reply" else "6"]
 
 
-def test_proto_file_names_the_lamport_field():
+def test_lamport_field_gets_its_name_from_the_proto_file():
     schema = Schema()
     schema.add(PROTO)
     assert tapped(System("protobuf").chat().wire, protos=schema).summary().lamport_fields == ["tick"]
 
 
-def test_each_hop_knows_its_request_and_its_author():
+def test_forwarded_messages_are_linked_to_their_original_request_and_sender():
     system = System()
     system.request("bia", "beta", "publish", "oi")
     asked, passed, published, *copies, answer, returned = messages_of(system.wire)[-7:]
@@ -107,7 +107,7 @@ def test_physical_clock_is_not_mistaken_for_the_logical_one():
     assert tapped(wire).summary().lamport == "c"
 
 
-def test_field_named_like_a_clock_only_needs_to_increase():
+def test_increasing_field_with_a_clock_like_name_is_taken_as_the_lamport_clock():
     summary = tapped(ping_pong(lambda n: {"relogio": n}, lambda n: {"relogio": n}, count=2)).summary()
     assert (summary.lamport, summary.lamport_reason) == ("relogio", "named")
 
@@ -154,13 +154,13 @@ def test_plain_socket_proxy_is_recognised_by_what_it_forwards():
     assert roles_of(wire) == {ALFA: "unknown", PROXY: "proxy", ANA: "client"}
 
 
-def test_pipeline_gets_no_course_roles():
+def test_push_pull_pipeline_is_not_assigned_any_chat_roles():
     wire = Wire()
     wire.connect(ANA, "PUSH", ALFA, "PULL")[0].send(b"job")
     assert set(roles_of(wire).values()) == {"unknown"}
 
 
-def test_on_the_loopback_address_each_socket_is_a_host():
+def test_each_socket_is_treated_as_a_separate_host_in_a_loopback_capture():
     wire = System().chat().wire
     wire.packets = [
         packet._replace(source=("127.0.0.1", packet.source[1]), target=("127.0.0.1", packet.target[1]))
@@ -198,13 +198,13 @@ def as_json(**fields):
         ([b"geral", as_json(coordinator="beta")], None),
     ],
 )
-def test_coordinator_is_the_announced_server_or_else_the_sender(frames, coordinator):
+def test_coordinator_is_taken_from_the_announcement_body_or_else_its_sender(frames, coordinator):
     system = System()
     system.publishing["alfa"][0].send(*frames)
     assert tapped(system.wire).summary().coordinator == coordinator
 
 
-def test_corrections_replace_every_guess():
+def test_manual_corrections_override_the_inferred_clock_coordinator_and_roles():
     system = System().chat()
     system.publish("alfa", b"chefes", text="beta", leader="alfa")
     corrections = Corrections(
@@ -218,6 +218,6 @@ def test_corrections_replace_every_guess():
 
 
 @pytest.mark.parametrize(("told", "field", "problems"), [("", None, 0), ("typo", "typo", 1)])
-def test_corrected_lamport_field_may_be_none_and_a_missing_one_is_reported(told, field, problems):
+def test_lamport_field_override_may_be_none_and_an_unknown_field_is_reported(told, field, problems):
     summary = tapped(System().chat().wire, corrections=Corrections(lamport=told)).summary()
     assert (summary.lamport, len(summary.problems)) == (field, problems)

@@ -24,13 +24,13 @@ def missing(system, server):
     return [place for place, post in enumerate(posts) if post not in got]
 
 
-def test_time_reply_uses_its_reported_time_and_not_its_timestamp():
+def test_clock_reading_comes_from_the_time_field_and_not_the_reply_timestamp():
     asked, told = [event for event in readings(journal_of(system_with_lost_copy())) if event.act == "time"][:2]
     assert (asked.lane, told.lane, told.request) == ("alfa", "beta", asked.message)
     assert told.reading.time - asked.reading.time == pytest.approx(AHEAD_SECONDS, abs=0.005)
 
 
-def test_refusal_with_a_timestamp_reports_no_time():
+def test_error_reply_to_a_time_request_yields_no_clock_reading():
     system = system_with_lost_copy()
     system.ask_peer("beta", {"op": "clock"}, {"status": "error"})
     last = readings(journal_of(system))[-1]
@@ -38,7 +38,7 @@ def test_refusal_with_a_timestamp_reports_no_time():
 
 
 @pytest.mark.parametrize("lost", [0, 3, 5])
-def test_lost_copy_is_found_among_equal_texts(lost):
+def test_unreplicated_message_is_identified_among_messages_with_identical_text(lost):
     system = OwnSystem()
     for number in range(6):
         system.post("ana", "alfa", "oi", is_copied=number != lost)
@@ -46,7 +46,7 @@ def test_lost_copy_is_found_among_equal_texts(lost):
 
 
 @pytest.mark.parametrize("pack", [list, json.dumps])
-def test_history_reply_carries_its_posts(pack):
+def test_messages_in_a_history_reply_count_as_replicated(pack):
     system, texts = OwnSystem(), ["oi", "um", "oi", "dois"]
     for text in texts:
         system.post("ana", "alfa", text, is_copied=False)
@@ -65,7 +65,7 @@ def test_log_line_does_not_delay_later_packets():
     assert times[-1] <= system.wire.now
 
 
-def test_chapters_mark_elections_findings_and_kills_and_open_their_tabs():
+def test_recording_has_chapters_for_elections_findings_and_kills():
     events = journal_of(system_with_lost_copy())
     end = events[-1].time
     events.append(RoleEnded(role="cluster", lane="cluster", name="alfa", reason="killed", time=end + 1))

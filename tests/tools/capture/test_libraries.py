@@ -90,7 +90,7 @@ def test_subscription_and_publication_are_decoded(pair):
     assert summary.coordinator == "s1"
 
 
-def test_curve_is_counted_as_encrypted(pair):
+def test_curvezmq_connection_is_counted_as_encrypted(pair):
     def prepare(near, far):
         near.curve_serverkey, far.curve_secretkey = zmq.curve_keypair()
         near.curve_publickey, near.curve_secretkey = zmq.curve_keypair()
@@ -103,7 +103,7 @@ def test_curve_is_counted_as_encrypted(pair):
     assert (summary.unread, found) == ({"encrypted": 1}, [])
 
 
-def test_random_sockets_receive_what_the_model_predicts():
+def test_socket_model_predicts_what_real_zeromq_sockets_receive_in_random_runs():
     # 200: a waiting REQ loses its peer. 256: a busy REP loses its peer. 812: a REP connects to two equal routing ids.
     counts, retries, disagreements = judge([*range(repetitions(50)), 200, 256, 812])
     assert disagreements == []

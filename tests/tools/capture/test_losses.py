@@ -61,7 +61,7 @@ def test_missing_empty_frame_is_blamed_on_the_sender_that_omitted_it(envelope, b
     assert brief(idle(wire, 6)) == [("no_delimiter", blamed, "alfa", 2)]
 
 
-def test_second_reply_is_dropped():
+def test_second_reply_to_a_req_socket_is_reported_as_dropped():
     wire = Wire()
     near, far = wire.connect(ANA, "REQ", ALFA, "ROUTER")
     for end, body in ((near, b"list"), (far, b"page 1"), (far, b"page 2")):
@@ -101,7 +101,7 @@ def test_routing_id_reused_later_or_on_another_port_gives_no_finding():
     assert brief(idle(wire, 6)) == []
 
 
-def test_pair_ignores_its_second_peer():
+def test_message_from_a_second_peer_of_a_pair_socket_is_reported_as_lost():
     wire = Wire()
     for address in (ANA, BIA):
         wire.connect(address, "PAIR", ALFA, "PAIR")[0].send(b"hello")
@@ -131,7 +131,7 @@ def test_proxy_that_does_not_forward_subscriptions_is_reported():
 
 
 @pytest.mark.parametrize(("closes", "pause", "count"), [(True, 0.5, 1), (False, 0.5, 1), (False, 0, 0)])
-def test_socket_per_publication_is_reported_but_socket_per_thread_is_not(closes, pause, count):
+def test_opening_a_new_pub_socket_per_message_is_reported_but_one_per_thread_is_not(closes, pause, count):
     system = System()
     for _message in range(10):
         near, far = system.wire.connect(ALFA, "PUB", PROXY, "XSUB", 5557)
@@ -145,7 +145,7 @@ def test_socket_per_publication_is_reported_but_socket_per_thread_is_not(closes,
 @pytest.mark.parametrize(
     ("topic", "words"), [(b"", "There are two possible causes"), (b"news", "There are three possible causes")]
 )
-def test_silent_publisher_finding_lists_the_remaining_possible_causes(topic, words):
+def test_finding_about_a_publisher_that_sends_nothing_lists_possible_causes(topic, words):
     wire = Wire()
     subscriber(wire, topic)
     (found,) = findings(idle(wire, 1))
@@ -176,7 +176,7 @@ def test_topic_and_body_sent_as_two_messages_are_reported(topic, bodies, count):
 
 
 @pytest.mark.parametrize("is_channel", [True, False])
-def test_bare_topic_is_an_error_for_a_channel_but_may_be_a_signal_otherwise(is_channel):
+def test_publication_without_a_body_is_an_error_only_if_its_topic_is_a_chat_channel(is_channel):
     wire = Wire()
     outlet = subscriber(wire, b"rain")
     near, far = wire.connect(BIA, "REQ", ALFA, "REP")
@@ -234,7 +234,7 @@ def test_gap_after_a_long_sequence_is_blamed_on_a_full_queue(encode, run, expect
     assert brief(wire) == expected
 
 
-def test_sequence_gap_in_one_topic_may_belong_to_another():
+def test_sequence_gap_in_a_filtered_subscription_is_noted_but_not_reported_as_loss():
     wire = Wire()
     numbers = [*range(500), *range(1000, 1500)]
     subscriber(wire, b"news").write(b"".join(message(b"news", b"item %d" % number) for number in numbers))
@@ -242,7 +242,7 @@ def test_sequence_gap_in_one_topic_may_belong_to_another():
     assert any("skip 500 sequence numbers" in line for line in tapped(wire).summary().unexamined)
 
 
-def test_slow_subscriber_without_numbers_is_a_possible_loss():
+def test_slow_subscriber_is_reported_as_possible_loss_if_messages_have_no_sequence_numbers():
     wire = Wire()
     outlet = subscriber(wire, b"")
     for _probe in range(3):
@@ -263,7 +263,7 @@ def test_silent_bot_is_reported_after_it_has_ended():
 
 
 @pytest.mark.parametrize(("seconds", "count"), [(0, 0), (4, 1)])
-def test_request_waits_only_while_the_programs_run(seconds, count):
+def test_unanswered_request_is_reported_only_if_the_programs_kept_running_long_enough(seconds, count):
     system = System().chat()
     system.request("ana", "beta", "list", answered=False)
     assert brief(idle(system.wire, seconds)) == [("unanswered", "ana", "beta", 1)] * count
@@ -295,7 +295,7 @@ def test_capture_truncated_mid_message_warns_once_and_keeps_its_findings():
     assert [one.code for one in summary.findings] == ["no_delimiter"]
 
 
-def test_proxy_loss_is_dated_from_its_start():
+def test_proxy_message_loss_finding_has_the_time_of_the_first_lost_message():
     wire = Wire()
     inlet, outlet = through_proxy(wire, b"news")
     for number in range(20):
@@ -310,14 +310,14 @@ def test_proxy_loss_is_dated_from_its_start():
 @pytest.mark.parametrize(
     ("topics", "code"), [([b"wind"], "not_forwarded"), ([], "no_subscription"), ([b"ra"], "no_publication")]
 )
-def test_proxy_not_subscribed_to_the_topic_is_the_only_cause(topics, code):
+def test_proxy_not_subscribed_to_the_topic_causes_exactly_one_finding(topics, code):
     wire = Wire()
     plain_proxy(wire, topics)
     assert [one.code for one in findings(idle(wire, 6))] == [code]
 
 
 @pytest.mark.parametrize(("frames", "blamed"), [([b"rain", b"3 mm"], ["proxy"]), ([b"rain"], [])])
-def test_proxy_is_blamed_for_a_missing_body_only_if_it_got_one(frames, blamed):
+def test_proxy_is_blamed_for_a_missing_message_body_only_if_it_received_one(frames, blamed):
     wire = Wire()
     inlet, outlet = plain_proxy(wire, [b"rain"])
     for _message in range(4):

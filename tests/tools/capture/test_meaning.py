@@ -41,7 +41,7 @@ def read(wire, **options):
     return meaning, [one for one in messages if one.pattern == "request"]
 
 
-def test_requests_are_classified_by_their_effects():
+def test_captured_requests_with_unknown_names_are_classified_by_their_effects():
     meaning, requests = read(chat())
     assert {meaning.kind(one): meaning.act(one) for one in requests} == {
         "zu": "login", "ka": "create", "mi": "list", "po": "publish",
@@ -52,12 +52,12 @@ def test_requests_are_classified_by_their_effects():
 
 
 @pytest.mark.parametrize("empty", [[], {}])
-def test_listed_channel_may_have_an_empty_list_or_map(empty):
+def test_channel_list_reply_is_recognised_even_if_entries_have_empty_fields(empty):
     meaning, requests = read(chat(entry=lambda name: {"n": name, "e": empty}))
     assert meaning.act(requests[-2]) == "list"
 
 
-def test_corrections_replace_the_kind_the_text_and_the_purpose():
+def test_manual_corrections_override_the_inferred_request_kind_and_text_field():
     meaning, requests = read(chat(), corrections=Corrections(text_field="a", kinds={"mi": "users"}))
     assert (meaning.act(requests[-2]), meaning.reason(requests[-2])) == ("users", "corrected")
     assert meaning.text(requests[-1]) == "sala-bia"
@@ -65,7 +65,7 @@ def test_corrections_replace_the_kind_the_text_and_the_purpose():
     assert meaning.kind(requests[0]) == "ana"
 
 
-def test_sample_stops_growing_when_it_has_enough_of_each_kind():
+def test_traffic_sample_is_capped_for_each_kind_of_message():
     shorter, longer = (tapped(chat(times * reading.OF_A_KIND_MAX)).meaning.sampled for times in (2, 5))
     assert shorter == longer > 0
 

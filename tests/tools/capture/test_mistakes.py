@@ -119,7 +119,7 @@ def test_two_ends_that_both_connect_are_reported():
     )
 
 
-def test_briefly_refusing_port_is_inconclusive():
+def test_port_that_refused_connections_only_briefly_is_noted_but_not_reported():
     wire = System().wire
     refuse(wire, ALFA, REFERENCE, 6000, 3)
     summary = tapped(wire, names=NAMES).summary()
@@ -134,7 +134,7 @@ def test_address_that_never_answers_is_reported():
     assert codes(system.chat(35).wire) == ["unreachable"]
 
 
-def test_crash_comes_before_the_refusals_that_it_causes():
+def test_crash_is_listed_before_the_refused_connections_that_it_causes():
     wire, tap = System().wire, Tap(names=NAMES | {NEW: "novo"})
     refuse(wire, ALFA, NEW, 7000, 11)
     tap.feed(pcap(wire.packets))
@@ -143,7 +143,7 @@ def test_crash_comes_before_the_refusals_that_it_causes():
     assert [found.code for found in tap.summary().findings] == ["exited", "refused"]
 
 
-def test_refusal_names_the_containers_that_had_those_addresses_at_the_time():
+def test_refused_connection_finding_names_the_containers_that_had_the_addresses_at_the_time():
     wire, tap = System().wire, Tap(names=NAMES | {NEW: "novo"})
     refuse(wire, ALFA, NEW, 7000, 11)
     tap.feed(pcap(wire.packets))
@@ -186,7 +186,7 @@ def test_client_that_closes_early_is_not_blamed_on_a_working_server():
 
 
 @pytest.mark.parametrize(("names", "expected"), [(("um", "um"), ["same_name"]), (("um", "dois"), [])])
-def test_shared_name_is_found_without_field_names(names, expected):
+def test_duplicate_server_name_is_detected_in_protobuf_without_a_schema(names, expected):
     wire = Wire()
     for address, name in zip((ALFA, BETA), names, strict=True):
         wire.connect(address, "REP", BROKER, "DEALER", 5556)
@@ -236,7 +236,7 @@ def test_silent_bot_is_reported_until_it_resumes():
     assert codes(system.chat(1).wire) == []
 
 
-def test_killed_bot_whose_connections_look_open_is_not_silent():
+def test_killed_bot_is_not_reported_as_silent_even_if_its_connections_look_open():
     tap = tapped(without(System().chat(12), "bia", 22), names=NAMES)
     assert [found.code for found in tap.summary().findings] == ["silent"]
     tap = Tap()
@@ -249,7 +249,7 @@ def test_killed_bot_whose_connections_look_open_is_not_silent():
 
 
 @pytest.mark.parametrize("are_swapped", [False, True])
-def test_address_identifies_a_server_unless_it_was_reused(are_swapped):
+def test_ip_address_identifies_a_server_unless_another_container_reused_it(are_swapped):
     tap = Tap()
     for address, name in ({ALFA: "beta", BETA: "alfa"} if are_swapped else {}).items():
         tap.name(address, name)
@@ -261,7 +261,7 @@ def test_address_identifies_a_server_unless_it_was_reused(are_swapped):
     assert tap.meaning.server_names() == {"alfa": "alfa", "beta": "beta"} | addresses
 
 
-def test_earlier_coordinator_that_misses_the_second_announcement_is_a_rival():
+def test_two_coordinators_are_reported_if_the_old_one_misses_a_repeated_announcement():
     system = System()
     system.announce("alfa")
     system.chat(2).announce("beta")
@@ -270,7 +270,7 @@ def test_earlier_coordinator_that_misses_the_second_announcement_is_a_rival():
     assert codes(system.chat(20).wire) == ["two_coordinators"]
 
 
-def test_bot_that_waits_for_a_reply_is_not_silent():
+def test_bot_waiting_for_a_reply_is_not_reported_as_silent():
     system = System().chat(12)
     system.request("bia", "beta", "list", answered=False)
     del system.work["beta"]
@@ -338,7 +338,7 @@ def test_server_that_answers_each_client_in_its_own_format_gives_no_finding():
 
 
 @pytest.mark.parametrize(("hears", "expected"), [(True, []), (False, ["two_coordinators"])])
-def test_earlier_coordinator_is_a_rival_only_if_it_did_not_hear_the_later_one(hears, expected):
+def test_two_coordinators_are_reported_only_if_the_old_one_missed_the_new_announcement(hears, expected):
     system = System()
     system.announce("alfa")
     if not hears:
@@ -350,7 +350,7 @@ def test_earlier_coordinator_is_a_rival_only_if_it_did_not_hear_the_later_one(he
 
 
 @pytest.mark.parametrize("kept", [{ALFA}, {ANA}, {ALFA, BETA}, {PROXY}, {5557}, {5555, 5559}, {5555, 5558}])
-def test_filtered_capture_of_a_correct_system_blames_nobody(kept):
+def test_filtered_capture_of_a_correct_system_gives_no_findings(kept):
     wire = System().chat(60).wire
     wire.packets = [one for one in wire.packets if kept & {*one.source, *one.target}]
     assert codes(wire) == []
@@ -358,7 +358,7 @@ def test_filtered_capture_of_a_correct_system_blames_nobody(kept):
 
 @pytest.mark.parametrize("address", [ALFA, ANA, BROKER, PROXY])
 @pytest.mark.parametrize("end", ["source", "target"])
-def test_one_sided_capture_blames_nobody_and_says_what_is_missing(address, end):
+def test_one_directional_capture_gives_a_note_and_no_findings(address, end):
     wire = System().chat(60).wire
     wire.packets = [one for one in wire.packets if getattr(one, end)[0] == address]
     summary = tapped(wire).summary()
@@ -366,7 +366,7 @@ def test_one_sided_capture_blames_nobody_and_says_what_is_missing(address, end):
     assert any("only one direction" in sentence for sentence in summary.unexamined)
 
 
-def test_summary_counts_what_it_examined_and_names_what_it_never_saw():
+def test_capture_summary_counts_what_was_examined_and_lists_what_was_not_seen():
     wire = Wire()
     for address in (ANA, BIA):
         near, far = wire.connect(address, "REQ", ALFA, "REP")
@@ -381,7 +381,7 @@ def test_summary_counts_what_it_examined_and_names_what_it_never_saw():
     ]
 
 
-def test_project_without_packets_begins_with_its_first_container():
+def test_capture_without_packets_starts_when_the_first_container_started():
     tap = Tap()
     tap.started("bot", BEGAN)
     tap.exited("bot", 1, BEGAN + 2)

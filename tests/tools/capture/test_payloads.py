@@ -34,12 +34,12 @@ from tests.tools.capture.bodies import PROTO, decoder
         (b"", "empty", "", ""),
     ],
 )  # fmt: skip
-def test_format_is_recognised(body, form, value, kind):
+def test_payload_format_is_detected_automatically(body, form, value, kind):
     payload = read_payload(body, Protobuf())
     assert (payload.format, payload.value, payload.kind) == (form, value, kind)
 
 
-def test_named_format_replaces_the_guess():
+def test_explicit_payload_format_overrides_automatic_detection():
     assert read_payload(b"Hi", Protobuf(), "protobuf").value == {"9": 105}
 
 
@@ -63,7 +63,7 @@ def nested(depth):
 @pytest.mark.parametrize(
     "proto", ["", "message Node { Node next = 1; }\nmessage Twin { Twin next = 1; }"], ids=["", "proto"]
 )
-def test_hostile_body_becomes_short_and_strict_json(body, proto):
+def test_malicious_payload_is_displayed_as_short_valid_json(body, proto):
     payload = read_payload(body, decoder(proto))
     written = write_payload(payload.value)
     assert len(written.encode()) < 4000
@@ -71,7 +71,7 @@ def test_hostile_body_becomes_short_and_strict_json(body, proto):
     assert all(0 <= number < 10**9 for number in payload.numbers.values())
 
 
-def test_shortened_payload_keeps_the_clock_behind_a_long_list():
+def test_truncated_payload_still_shows_a_clock_field_that_follows_a_long_list():
     value = {"data": {"users": ["name" * 9] * 500, "clock": 7}}
     shown = json.loads(write_payload(value))
     assert (list(shown["data"]), shown["data"]["clock"], shown["data"]["users"][-1]) == (["users", "clock"], 7, "…")
@@ -93,7 +93,7 @@ def test_topic_is_split_from_a_publication_of_one_frame(frame, topic, body):
     assert split_topic(frame) == (topic, body)
 
 
-def test_proto_file_gives_names_and_types():
+def test_protobuf_payload_is_decoded_with_field_names_and_types_from_the_proto_file():
     point = b"\x0d" + struct.pack("<f", 0.5) + protobuf({2: struct.pack("<2Q", 1, 2), 3: 1, 4: -2})
     raw = protobuf({1: 1, 3: point, 4: b"\1\2", 5: {1: "s1", 2: 3}, 7: {1: 9}, 8: b"ab", 20: 5})
     assert decoder(PROTO).decode(raw) == {
@@ -107,7 +107,7 @@ def test_proto_file_gives_names_and_types():
     }
 
 
-def test_field_on_which_fitting_types_disagree_keeps_its_number():
+def test_protobuf_field_is_shown_by_number_if_candidate_types_name_it_differently():
     text = "message A { string user = 1; int32 clock = 2; } message B { string status = 1; int32 clock = 2; }"
     assert decoder(text).decode(protobuf({1: "x", 2: 3})) == {"1": "x", "clock": 3}
     assert decoder(text).decode(protobuf({9: 1})) == {"9": 1}

@@ -51,7 +51,7 @@ TALK = [[b"", b"hi"], [b"", b"x" * 300]]
 
 @pytest.mark.parametrize("link", [0, 1, 101, 113, 276])
 @pytest.mark.parametrize("addresses", [(A, B), ("fd00::1", "fd00::2")])
-def test_every_link_and_ip_version_gives_the_same_messages(link, addresses):
+def test_capture_decodes_identically_for_every_link_layer_and_ip_version(link, addresses):
     found = messages_of(pcap(talk(*addresses).packets, link))
     assert [one.frames for one in found] == TALK
     assert (found[0].sender.address, found[0].receiver.address, found[0].port) == (*addresses, 5555)
@@ -77,7 +77,7 @@ def test_vlan_tags_and_segments_without_a_length_are_read():
     assert frames_of(b"".join(parts)) == TALK
 
 
-def test_names_in_pcapng_and_in_dns_answers_name_the_hosts():
+def test_host_names_are_taken_from_pcapng_records_and_dns_answers():
     wire = talk()
     wire.dns(A, "servidor", B)
     hosts = tapped(pcapng(wire.packets, names={A: "cliente"})).summary().hosts
@@ -146,7 +146,7 @@ def test_plain_auth_password_never_appears_in_a_message():
     assert frames_of(wire) == [[b"hi"]]
 
 
-def test_same_ports_used_again_are_a_new_connection():
+def test_reused_tcp_ports_are_treated_as_a_new_connection():
     wire, again = talk(), Wire(first_sequence=9_000_000)
     near, _far = again.connect(A, "REQ", B, "REP")
     near.send(b"", b"again")
@@ -203,7 +203,7 @@ def test_reply_missing_from_the_capture_is_a_gap_and_not_an_unanswered_request()
     assert (summary.messages, summary.unread, summary.findings) == (2, {"gap": 1}, [])
 
 
-def test_short_snap_length_is_named_as_the_cause():
+def test_packets_truncated_by_a_short_snap_length_are_reported_with_the_fix():
     summary = tapped(pcap(talk().packets, snap=200)).summary()
     assert (summary.messages, summary.unread["shortened"]) == (1, 1)
     assert any("-s 0" in problem for problem in summary.problems)

@@ -38,7 +38,7 @@ def traffic(summary):
 
 @pytest.mark.parametrize("form", ["msgpack", "protobuf"])
 @pytest.mark.parametrize("way", WAYS, ids=" to ".join)
-def test_same_programs_are_found_on_one_address_as_on_many(read, way, form):
+def test_programs_are_identified_equally_well_on_one_shared_address_and_on_separate_ones(read, way, form):
     system = System(form).chat(12)
     system.announce("beta")
     apart, together = read(system.wire.packets), read(moved(system.wire.packets, *way))
@@ -47,7 +47,7 @@ def test_same_programs_are_found_on_one_address_as_on_many(read, way, form):
     assert (together.findings, together.coordinator, together.lamport) == ([], "beta", apart.lamport)
 
 
-def test_findings_on_one_address_name_the_programs(read):
+def test_findings_identify_programs_by_name_even_if_they_share_one_address(read):
     system = System().chat(20, beating=["alfa"])
     system.request("bia", "alfa", "history", answered=False)
     system.wire.wait(4)
@@ -72,11 +72,11 @@ def test_proxy_with_a_plain_sub_and_pub_is_one_program(read, publications):
     assert [host.sockets for host in read(wire.packets).hosts if host.role == "proxy"] == [("PUB :7001", "SUB :7000")]
 
 
-def test_second_machine_with_two_bots_has_two_programs(read):
+def test_two_bots_on_one_machine_are_identified_as_separate_programs(read):
     assert roles(read(moved(System().chat(12).wire.packets, "10.0.9.9", "", CLIENTS.values()))) == EXPECTED
 
 
-def test_container_that_calls_itself_or_has_two_threads_stays_one_host(read):
+def test_container_that_connects_to_itself_is_still_identified_as_one_host(read):
     system, alfa = System().chat(), SERVERS["alfa"]
     for target, port in ((alfa, 6000), ("10.0.0.4", 5559)):
         for end in system.wire.connect(alfa, "REQ", target, "REP", port):
@@ -95,7 +95,7 @@ def test_programs_without_names_or_clocks_are_grouped_by_start_time(read):
     assert [host.sockets for host in read(wire.packets).hosts if host.role == "client"] == [("REQ", "SUB")] * 2
 
 
-def test_unassigned_socket_is_unknown_with_a_reason(read):
+def test_socket_that_matches_no_program_gets_an_unknown_role_and_a_reason(read):
     system = System().chat(12)
     system.wire.wait(1)
     for _twin in range(3):
@@ -107,7 +107,7 @@ def test_unassigned_socket_is_unknown_with_a_reason(read):
     assert any("to a program: PUB:" in sentence for sentence in summary.unexamined)
 
 
-def test_single_request_socket_is_assigned_by_a_name_in_a_numbered_field(read):
+def test_socket_with_one_request_is_matched_to_its_program_by_a_name_in_the_protobuf_body(read):
     system = System("protobuf").chat(12)
     system.wire.wait(1)
     system.clocks["beta"] += 50  # as if it had read messages that the capture lacks
@@ -116,7 +116,7 @@ def test_single_request_socket_is_assigned_by_a_name_in_a_numbered_field(read):
     assert roles(read(moved(system.wire.packets, HERE, HERE))) == EXPECTED
 
 
-def test_correction_names_a_program_by_any_of_its_ports(read):
+def test_manual_correction_can_refer_to_a_program_by_any_of_its_ports(read):
     told = Corrections(names={"127.0.0.1:5556": "meio"}, roles={"127.0.0.1:5558": "unknown"})
     found = roles(read(moved(System().chat().wire.packets, HERE, HERE), corrections=told))
     assert (found["meio"], "proxy" in found.values()) == ("broker", False)
@@ -124,7 +124,7 @@ def test_correction_names_a_program_by_any_of_its_ports(read):
 
 @pytest.mark.parametrize("is_shared", [False, True])
 @pytest.mark.parametrize("form", ["json", "protobuf"])
-def test_late_capture_has_every_message_and_role_and_marks_its_sockets(read, form, is_shared):
+def test_capture_started_after_the_handshakes_still_finds_every_message_and_role(read, form, is_shared):
     system = System(form).chat(5)
     system.wire.packets.clear()
     packets = system.chat(20).wire.packets
@@ -165,7 +165,7 @@ def test_old_connection_of_another_protocol_is_not_mistaken_for_zeromq(read, seg
 
 
 @pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="needs named pipes")
-def test_pipe_is_surveyed_like_a_file(read, tmp_path):
+def test_capture_from_a_named_pipe_gives_the_same_summary_as_from_a_file(read, tmp_path):
     packets = moved(System().chat(60).wire.packets[100:], HERE, HERE)
     os.mkfifo(tmp_path / "pipe")
     writer = threading.Thread(target=(tmp_path / "pipe").write_bytes, args=[pcap(packets)], name="writer")
@@ -175,7 +175,7 @@ def test_pipe_is_surveyed_like_a_file(read, tmp_path):
     assert piped == read(packets)
 
 
-def test_server_with_separately_listed_sockets_is_not_a_client(read):
+def test_idle_server_with_only_dealer_sockets_is_not_mistaken_for_a_client(read):
     wire = Wire()
     lines = []
     for name in ("alfa", "beta"):

@@ -6,7 +6,7 @@ from tests.support.captures import Wire, handshake, messages_of, tapped
 from tests.tools.capture.systems import ALFA, ANA, BIA, findings, idle
 
 
-def test_client_that_retries_on_a_new_socket_has_given_up():
+def test_retry_on_a_new_socket_is_reported_as_a_client_timeout():
     wire = Wire()
     near, _far = wire.connect(ANA, "REQ", ALFA, "REP")
     near.send(b"", b"price")
@@ -28,7 +28,7 @@ def test_client_that_retries_on_a_new_socket_has_given_up():
         ([[], []], ["In ana, set ZMQ_REQ_CORRELATE together with ZMQ_REQ_RELAXED."]),
     ],
 )
-def test_relaxed_client_that_retries_needs_request_ids(ids, cures):
+def test_retry_on_a_relaxed_req_socket_is_reported_unless_it_uses_request_ids(ids, cures):
     wire = Wire()
     near, far = wire.connect(ANA, "REQ", ALFA, "REP")
     for end, body in ((near, b"price"), (far, b"nine")):
@@ -38,7 +38,7 @@ def test_relaxed_client_that_retries_needs_request_ids(ids, cures):
     assert [found.cure for found in findings(idle(wire, 6))] == cures
 
 
-def test_request_to_a_busy_rep_may_be_unread_when_its_client_leaves():
+def test_request_queued_at_a_busy_rep_socket_is_marked_uncertain_if_the_client_disconnects():
     wire = Wire()
     near, far = wire.connect(ANA, "DEALER", ALFA, "REP")
     for end, body in ((near, b"first"), (near, b"second"), (far, b"done")):
@@ -47,7 +47,7 @@ def test_request_to_a_busy_rep_may_be_unread_when_its_client_leaves():
     assert [one.is_doubtful for one in messages_of(wire)] == [False, True, False]
 
 
-def test_rep_connected_to_two_clients_with_one_routing_id_is_not_blamed():
+def test_unanswered_request_is_blamed_on_clients_sharing_a_routing_id():
     wire = Wire()
     for address in (ANA, BIA):
         near, far = wire.tcp(ALFA, address, 5555)

@@ -81,7 +81,7 @@ def out_of_memory(recorder):
 
 @pytest.mark.parametrize("trouble", [too_busy, out_of_memory])
 @pytest.mark.parametrize("troubled_rules", [{"R3"}, {"R2"}], ids=["its own step", "an earlier step"])
-def test_rule_with_an_interrupted_step_does_not_pass(trouble, troubled_rules):
+def test_rule_whose_test_step_was_interrupted_gets_no_verdict(trouble, troubled_rules):
     """A reference that hangs on garbage passed R3 whenever the machine was too busy to wait for the missing reply."""
     recorder, job = CheckRecorder(StallMeter()), CheckJob("reference", Recipe(()))
 
@@ -102,7 +102,7 @@ def test_rule_with_an_interrupted_step_does_not_pass(trouble, troubled_rules):
     [("10.77.0.3", 6000, ""), ("10.77.0.1", 5560, ""), ("127.0.0.1", 5560, ""), ("10.77.0.12", 5560, "clock")],
     ids=["reference by name", "unknown name", "loopback", "another copy"],
 )
-def test_unrecorded_time_request_to_the_reference_is_not_server_to_server_traffic(asked, port, exchange):
+def test_time_request_to_the_reference_does_not_count_as_server_to_server_clock_sync(asked, port, exchange):
     network = CheckNetwork.__new__(CheckNetwork)  # without a namespace
     network._prefix = "10.77.0."
     eavesdropper = PacketSniffer(lambda packet: network.is_with_reference(packet, {5560}))
@@ -146,7 +146,7 @@ def test_processor_time_of_a_process_is_known():
         ({"clock": 0xCB, "op": "get_time"}, "other"),
     ],
 )
-def test_number_whose_bytes_spell_a_key_is_not_a_time_message(fields, exchange):
+def test_sniffer_does_not_mistake_the_bytes_of_a_number_for_a_time_field_name(fields, exchange):
     eavesdropper = PacketSniffer(lambda _packet: False)
     eavesdropper.on_packet(
         TcpSegment(
@@ -156,7 +156,7 @@ def test_number_whose_bytes_spell_a_key_is_not_a_time_message(fields, exchange):
     assert eavesdropper.time_exchange(ProgramRecord(())) == exchange
 
 
-def test_announcement_between_two_slow_kills_counts():
+def test_checker_sees_an_announcement_sent_between_two_slow_kills():
     recorder = CheckRecorder(StallMeter())
     frames = b"servers", encode({"service": "election", "data": {"coordinator": "s2"}}, "msgpack")
 

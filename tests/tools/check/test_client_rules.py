@@ -69,7 +69,7 @@ def test_client_without_error_handling_is_reported_as_fragile(rule):
 
 
 @pytest.mark.parametrize("year", ["2025", "2026"])
-def test_lost_reply_advice_starts_with_the_part_where_clients_publish(year):
+def test_lost_reply_rule_applies_only_from_the_assignment_part_that_adds_publishing(year):
     results = [{v.rule: v.result for v in judged("client", FRAGILE["C13"](), year, part)} for part in (1, 2)]
     assert [result.get("C13") for result in results] == [None, "fragile"]
 
@@ -100,7 +100,7 @@ def test_program_that_exits_immediately_is_reported_with_its_last_line_of_output
     assert "TypeError: x" in verdicts[0].cause
 
 
-def test_client_that_has_exited_gets_no_verdict_on_the_refusal_that_it_never_received():
+def test_client_that_exited_early_gets_no_verdict_on_handling_refusals():
     happenings = [one for one in GOOD.entries if one.time <= act(GOOD, "lead shown").time]
     happenings += [Exited(time=happenings[-1].time, reason="status 1")]
     verdicts = {verdict.rule: verdict.result for verdict in judged("client", ProgramRecord(tuple(happenings)))}
@@ -137,14 +137,14 @@ def test_topic_of_a_publication_is_its_first_frame():
     assert topic_of(GOOD.messages("proxy", sent=False)[0]) in GOOD.topics()
 
 
-def test_failed_verdict_quotes_the_requirement_and_its_edition_part():
+def test_failed_verdict_cites_the_assignment_year_and_part():
     demands = [
         next(v.demand for v in judged("client", BROKEN["C6"](), year) if v.rule == "C6") for year in ("2025", "2026")
     ]
     assert [demand.partition(":")[0] for demand in demands] == ["Assignment 2025, part 4", "Assignment 2026, part 3"]
 
 
-def test_rules_of_later_parts_are_not_judged():
+def test_rules_from_later_assignment_parts_are_not_checked():
     without_clock = each(GOOD, lambda fields: fields["data"].pop("clock"))
     assert failures("client", without_clock)["C3"] == "wrong"
     verdicts = judged("client", without_clock, part=3)
@@ -152,5 +152,5 @@ def test_rules_of_later_parts_are_not_judged():
     assert not {"C4", "C5", "C6", "C7"} & {verdict.rule for verdict in verdicts}
 
 
-def test_any_field_names_are_allowed_if_the_edition_does_not_specify_them():
+def test_any_field_names_are_allowed_if_the_assignment_does_not_specify_them():
     assert not [verdict for verdict in judged("client", BROKEN["C2"](), "2026") if verdict.result == "wrong"]

@@ -31,7 +31,7 @@ def rows_of(out, *flags):
         return status, {row["group"]: row for row in csv.DictReader(file)}
 
 
-def test_undecided_group_gets_a_score_range_and_one_that_did_not_run_gets_no_score(out, capsys):
+def test_group_with_undecided_rules_gets_a_score_range_and_an_unchecked_group_no_score(out, capsys):
     _status, rows = rows_of(out)
     grades = {name: [row[key] for key in ("points", "points_min", "points_max", "open")] for name, row in rows.items()}
     assert grades["ana"] == [str(RULES - 1)] * 3 + [""]
@@ -40,7 +40,7 @@ def test_undecided_group_gets_a_score_range_and_one_that_did_not_run_gets_no_sco
     assert "Open questions: 4." in capsys.readouterr().out
 
 
-def test_decisions_resolve_the_range_and_are_marked_in_every_report_format(out, capsys):
+def test_teacher_decisions_finalise_the_score_and_are_marked_in_every_report_format(out, capsys):
     decisions = [Decision("bia", rule, "wrong") for rule in ("P28", "P29")]
     decisions += [Decision("bia", "P25", "ok", HOSTILE), Decision("ana", "P23", "ok", "a race", "wrong")]
     add_decisions(out / "decisions.toml", decisions)
@@ -60,7 +60,7 @@ def test_decisions_resolve_the_range_and_are_marked_in_every_report_format(out, 
     assert ana["decisions"] == [{"rule": "P23", "result": "ok", "checked": "wrong", "remark": "a race"}]
 
 
-def test_decision_is_kept_and_flagged_if_the_verdict_changes_or_the_group_is_absent(out, capsys):
+def test_teacher_decision_is_kept_but_flagged_if_the_verdict_changes_or_the_group_is_gone(out, capsys):
     decisions = [Decision("ana", "P28", "wrong", checked="no verdict"), Decision("gone", "P1", "ok")]
     add_decisions(out / "decisions.toml", decisions)
     before = (out / "decisions.toml").read_bytes()
@@ -92,7 +92,7 @@ def test_adding_a_decision_keeps_manual_edits_and_the_last_one_wins(tmp_path, en
 
 @settings(max_examples=100, derandomize=True, deadline=None)
 @given(st.text(st.characters() | st.sampled_from("C:\\\"'“”#\n`\u00a0"), max_size=12))
-def test_any_name_and_remark_round_trip(tmp_path_factory, text):
+def test_decisions_file_round_trips_any_group_name_and_remark(tmp_path_factory, text):
     path = tmp_path_factory.getbasetemp() / "any.toml"
     path.unlink(missing_ok=True)
     add_decisions(path, [Decision(text, "P1", "ok", text)])
@@ -110,7 +110,7 @@ def test_any_name_and_remark_round_trip(tmp_path_factory, text):
         ("PK\x03\x04", "is a formatted document"),
     ],
 )
-def test_invalid_file_gives_a_one_sentence_error_and_is_never_overwritten(out, capsys, text, cause):
+def test_invalid_decisions_file_gives_a_one_line_error_and_is_never_overwritten(out, capsys, text, cause):
     path = out / "decisions.toml"
     path.write_text(text, "utf-8")
     assert main(["check", "folder", str(out), "--lang", "en"]) == 2
@@ -121,20 +121,20 @@ def test_invalid_file_gives_a_one_sentence_error_and_is_never_overwritten(out, c
     assert path.read_text("utf-8") == text
 
 
-def test_bad_file_is_reported_before_any_group_is_run(out, tmp_path, capsys):
+def test_invalid_decisions_file_is_reported_before_any_group_is_checked(out, tmp_path, capsys):
     (out / "decisions.toml").write_text("?")
     assert main(["check", "folder", str(tmp_path / "absent"), "--out", str(out)]) == 2
     assert "decisions.toml:1" in capsys.readouterr().err
 
 
-def test_saved_class_cannot_write_a_page_outside_its_folder(out, capsys):
+def test_tampered_results_file_cannot_write_a_report_outside_the_output_folder(out, capsys):
     path = out / "class.json"
     path.write_text(path.read_text("utf-8").replace(small_class()[0].page, "../report.html"), "utf-8")
     assert main(["check", "folder", str(out), "--lang", "en"]) == 2
     assert not (out.parent / "report.html").exists()
 
 
-def test_decision_for_an_earlier_submission_is_flagged_but_not_after_a_redownload(tmp_path, capsys):
+def test_teacher_decision_is_flagged_for_review_only_if_the_submission_changed(tmp_path, capsys):
     (source := tmp_path / "class/g1/notes.txt").parent.mkdir(parents=True)
 
     def warns_after_handing_in(text):

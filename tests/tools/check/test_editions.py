@@ -18,7 +18,7 @@ def own(tmp_path, text, encoding="utf-8"):
 
 
 @pytest.mark.parametrize("name", BUILT_IN)
-def test_built_in_edition_has_every_numbered_requirement_in_both_languages(name):
+def test_built_in_assignment_has_every_requirement_in_both_languages(name):
     edition = read_edition(name)
     assert sorted(edition.parts) == [1, 2, 3, 4, 5]
     for key, demand in edition.demands.items():
@@ -26,20 +26,20 @@ def test_built_in_edition_has_every_numbered_requirement_in_both_languages(name)
         assert "{" not in edition.sentence(key)
 
 
-def test_part_keeps_only_the_requirements_that_are_due():
+def test_selecting_an_assignment_part_excludes_requirements_from_later_parts():
     assert "clock-send" in read_edition("2026", 3).demands
     assert "clock-send" not in read_edition("2025", 3).demands
     assert "election" not in read_edition("2026", 3).demands
 
 
-def test_citation_names_edition_part_and_number():
+def test_requirement_citation_includes_the_assignment_year_and_part():
     assert read_edition("2026").cite("heartbeat") == (
         "Assignment 2026, part 3: Each server sends a heartbeat to the reference every 10 client messages."
     )
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_custom_edition_overrides_only_what_it_lists(tmp_path, encoding):
+def test_custom_assignment_overrides_only_the_settings_that_it_lists(tmp_path, encoding):
     text = 'based_on = 2026\r\nwithout = ["proxy"]\r\n[numbers]\r\nburst = 5\r\n[demands.election]\r\npart = 5\r\n'
     edition = read_edition(own(tmp_path, text, encoding))
     assert (edition.name, edition.numbers.burst, edition.numbers.channels) == ("2027", 5, 5)
@@ -48,7 +48,7 @@ def test_custom_edition_overrides_only_what_it_lists(tmp_path, encoding):
     assert "sends 5 messages" in edition.sentence("bot-cycle")
 
 
-def test_copy_of_a_built_in_file_is_the_same_edition(tmp_path):
+def test_copy_of_a_built_in_assignment_file_loads_identically(tmp_path):
     assert read_edition(own(tmp_path, built_in_text("2025"))) == read_edition("2025")
 
 
@@ -77,7 +77,7 @@ def test_invalid_custom_edition_is_refused_with_its_line_and_cause(tmp_path, tex
         read_edition(own(tmp_path, text))
 
 
-def test_unknown_edition_or_part_is_refused_with_the_choices():
+def test_unknown_assignment_year_or_part_is_refused_with_the_valid_choices():
     with pytest.raises(EditionError, match="2025, 2026"):
         read_edition("2024")
     with pytest.raises(EditionError, match="1, 2, 3, 4, 5"):
@@ -89,7 +89,7 @@ def listed(*words):
     return subprocess.run(command, capture_output=True, encoding="utf-8", check=True).stdout
 
 
-def test_list_shows_system_rules_with_each_editions_requirement():
+def test_rule_list_shows_the_matching_requirement_from_each_assignment_year():
     assert "  P17 Bots print what they receive" in listed()
     rows = {row["rule"]: row for row in json.loads(listed("--json"))["rules"]}
     assert {f"P{number}" for number in range(1, 34)} < set(rows)

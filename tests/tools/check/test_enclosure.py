@@ -19,7 +19,7 @@ from tests.tools.check.students import require_enclosure
 pytestmark = pytest.mark.processes
 
 
-def test_build_and_program_write_only_to_their_own_files(tmp_path):
+def test_sandboxed_build_and_program_cannot_modify_host_files(tmp_path):
     require_enclosure()
     thesis, group = tmp_path / "thesis", tmp_path / "group"
     thesis.write_text("the teacher's")
@@ -34,7 +34,7 @@ def test_build_and_program_write_only_to_their_own_files(tmp_path):
     assert (thesis.read_text(), list(group.iterdir())) == ("the teacher's", [])
 
 
-def test_python_behind_a_virtual_environment_stays_visible(tmp_path, monkeypatch):
+def test_base_python_of_a_virtual_environment_is_visible_in_the_sandbox(tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "base_prefix", "/data/conda")
     (tmp_path / sandbox.APP).mkdir()
     launch = launching._launch((sys.executable,), {}, tmp_path, None, None, "")
@@ -55,7 +55,7 @@ def test_server_that_lacks_a_library_gets_no_verdict(tmp_path):
     assert "pymongo_of_the_group" in report.verdicts[0].cause
 
 
-def test_enclosure_changes_nothing_outside_its_own_namespaces(tmp_path, monkeypatch):
+def test_sandbox_setup_refuses_to_run_outside_its_own_namespaces(tmp_path, monkeypatch):
     calls: list[tuple[object, ...]] = []
     monkeypatch.setattr(sandbox, "_call", lambda *words: calls.append(words))
     for attempt in (sandbox.restrict_process, lambda: sandbox.enter_sandbox(sandbox.Sandbox(tmp_path, "host", {}), ())):
@@ -80,7 +80,7 @@ def test_enclosure_changes_nothing_outside_its_own_namespaces(tmp_path, monkeypa
         ("SERDE=MSGPACK node main.js", ("-c", "SERDE=MSGPACK node main.js")),
     ],
 )
-def test_student_command_is_parsed_as_intended(line, words):
+def test_student_run_command_is_split_into_the_expected_arguments(line, words):
     found = split_command(line)
     assert (found[1:] if words[0] == "-c" else found) == words
 
@@ -95,7 +95,7 @@ def test_command_that_cannot_run_names_the_cause(tmp_path, command, cause):
         runnable_command([command], tmp_path, system_environment())
 
 
-def test_script_from_windows_can_run_in_the_copy(tmp_path):
+def test_submitted_script_with_windows_line_endings_is_made_runnable(tmp_path):
     (tmp_path / "group").mkdir()
     (tmp_path / "group/mvnw").write_bytes(b"#!/bin/sh\r\necho ok\r\n")
     copy = copy_folder(tmp_path / "group", tmp_path / "copy")
@@ -137,7 +137,7 @@ def test_numbers_in_check_toml_need_no_quotes(tmp_path):
 
 
 @pytest.mark.parametrize(("kind", "records"), [(1, 1), (28, 0)], ids=["IPv4", "IPv6"])
-def test_name_server_gives_an_address_only_for_ipv4(kind, records):
+def test_sandbox_dns_server_returns_an_address_only_for_ipv4_queries(kind, records):
     question = struct.pack("!6H", 7, 0x100, 1, 0, 0, 0) + b"\x0aReferencia\0" + struct.pack("!2H", kind, 1)
     answer = dns_answer(question, lambda name: ["10.77.0.3"] if name == "referencia" else [])
     assert struct.unpack("!4H", answer[:8]) == (7, 0x8580, 1, records)

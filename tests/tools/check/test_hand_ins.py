@@ -38,7 +38,7 @@ def zipped(path, files):
     return path
 
 
-def test_folders_and_archives_are_groups_and_other_files_are_reported(tmp_path):
+def test_folders_and_archives_count_as_submissions_and_other_files_are_reported(tmp_path):
     for name in ("g10", "g2", "__MACOSX"):
         (tmp_path / name).mkdir()
     for name in ("g2.zip", "ana.tar.gz", "bia.rar", "list.pdf", ".DS_Store", "._g2.zip"):
@@ -48,7 +48,7 @@ def test_folders_and_archives_are_groups_and_other_files_are_reported(tmp_path):
     assert others == ["list.pdf"]
 
 
-def test_project_is_found_in_a_zip_in_a_folder_beside_the_teachers_skeleton(tmp_path):
+def test_student_project_in_a_zip_is_preferred_over_the_bundled_starter_code(tmp_path):
     files = {
         "p\\src\\docker-compose.yml": COMPOSE + "  b:\n    build: .\n",
         "p/the-base/docker-compose.yml": COMPOSE,
@@ -61,7 +61,7 @@ def test_project_is_found_in_a_zip_in_a_folder_beside_the_teachers_skeleton(tmp_
 
 
 @pytest.mark.parametrize(("part", "used"), [(None, "parte3"), (2, "parte2")])
-def test_matching_part_folder_is_used_or_else_the_last_one(tmp_path, part, used):
+def test_folder_for_the_requested_assignment_part_is_used_or_else_the_last_one(tmp_path, part, used):
     archive = zipped(tmp_path / "g.zip", {f"parte{number}/compose.yaml": COMPOSE for number in (1, 2, 3)})
     assert open_project(archive, tmp_path / "scratch", part).compose.parent.name == used
 
@@ -101,7 +101,7 @@ TWO = {"g1/compose.yaml": COMPOSE, "g2.zip": PROJECT}
         ({"x-submissions/x-g1/compose.yaml": COMPOSE, "x-submissions/x-g2/compose.yaml": COMPOSE}, "x-g1 x-g2"),
     ],
 )  # fmt: skip
-def test_class_is_found_in_any_packaging_and_a_group_is_not_split(tmp_path, files, names):
+def test_submissions_are_found_in_any_zip_layout_without_splitting_a_group(tmp_path, files, names):
     opened = open_class(zipped(tmp_path / "class.zip", files), tmp_path / "scratch", print)
     assert [one.name for one in find_hand_ins(opened)[0]] == names.split()
 
@@ -167,7 +167,7 @@ def check_class(tmp_path, monkeypatch):
 
 
 @pytest.mark.expects_crash("RuntimeError")
-def test_no_group_aborts_the_class_run_and_unchecked_groups_get_no_grade(check_class, tmp_path):
+def test_broken_submission_gets_no_grade_and_does_not_abort_grading_the_others(check_class, tmp_path):
     groups = check_class()
     rows = list(csv.DictReader(io.StringIO(tables.folder_csv(groups, {"P9": 2.0, "P5": 0.5}))))
     assert [(row["group"], row["wrong"], row["points"]) for row in rows] == [
@@ -185,7 +185,7 @@ def test_no_group_aborts_the_class_run_and_unchecked_groups_get_no_grade(check_c
     assert "Assignment 2026, part 1" in (tmp_path / "out" / groups[0].page).read_text("utf-8")
 
 
-def test_loose_uploads_are_one_project_and_competing_projects_get_no_grade(check_class, tmp_path):
+def test_loose_files_form_one_submission_and_ambiguous_submissions_get_no_grade(check_class, tmp_path):
     download = tmp_path / "class"
     for number, name in enumerate(("compose-1.yaml", "server.py", *(f"{name}.txt" for name in "abcdef")), 90):
         (download / f"ana_11_{number}_{name}").write_text("no-login")
@@ -201,7 +201,7 @@ def test_loose_uploads_are_one_project_and_competing_projects_get_no_grade(check
 
 
 @pytest.mark.expects_crash("RuntimeError")
-def test_second_run_repeats_only_what_changed_or_did_not_run(check_class, tmp_path):
+def test_regrading_rechecks_only_submissions_that_changed_or_failed_to_run(check_class, tmp_path):
     first = check_class()
     zipped(tmp_path / "class/good.zip", {"compose.yaml": "no-login"})
     second = check_class()
@@ -228,7 +228,7 @@ def test_results_never_go_into_a_folder_with_other_files(tmp_path):
         folder.prepare_results(tmp_path)
 
 
-def test_saved_record_gives_the_same_report_and_another_file_is_refused(tmp_path):
+def test_saved_recording_gives_the_same_report_and_a_truncated_one_is_refused(tmp_path):
     record, path = recorded("json", part=1), tmp_path / "system.record"
     path.write_bytes(encode_record(record))
     assert judge(read_record(path)) == judge(record)

@@ -34,7 +34,7 @@ def test_client_of_one_group_passes_the_check_with_the_server_of_another_group(t
 
 
 @pytest.mark.parametrize("results", [("ok",), ("wrong", "ok"), ("wrong", "wrong")])
-def test_pair_is_wrong_only_if_it_fails_twice(tmp_path, monkeypatch, results):
+def test_client_server_pair_is_marked_wrong_only_if_it_fails_twice(tmp_path, monkeypatch, results):
     (tmp_path / "group").mkdir()
     (tmp_path / "group" / "check.toml").write_text('[client]\nrun = "a"\n[server]\nrun = "b"\n', "utf-8")
     left = list(map(PairResult, results))

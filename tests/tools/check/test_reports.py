@@ -58,7 +58,7 @@ def test_report_fits_a_terminal_and_keeps_its_command_in_one_line(report, langua
     assert any(line.endswith("coreto check client --only C6 --seed 7 -- node client.js {user}") for line in lines)
 
 
-def test_characters_of_a_field_are_shown_below_its_bytes(report):
+def test_hex_dump_in_a_report_shows_each_character_below_its_byte(report):
     lines = list(report_lines(report))
     place = next(number for number, line in enumerate(lines) if "<- here" in line)
     assert "a5 63 6c 6f 63 6b" in lines[place]
@@ -86,7 +86,7 @@ def test_gradescope_report_contains_no_score_if_there_is_no_verdict():
     assert (results["score"], "incomplete" in results["output"]) == (0, True)
 
 
-def test_what_was_not_judged_gets_no_points_and_exit_status_3(report):
+def test_undecided_rule_gives_no_final_score_and_exit_status_3(report):
     weights = {"C1": 2.0, "C6": 3.0}
     assert grade_of({"C1": "ok", "C6": "wrong", "C7": "no verdict"}, weights).points == 2
     for result in ("no verdict", "not reached"):
@@ -126,7 +126,7 @@ def test_invalid_weights_are_refused(tmp_path, text):
         read_weights(str(tmp_path / "points.toml"))
 
 
-def test_picture_of_a_failure_shows_the_exchanged_messages(report):
+def test_failure_report_includes_a_diagram_of_the_exchanged_messages(report):
     verdict = next(verdict for verdict in report.verdicts if verdict.rule == "C6")
     assert "<svg" in picture_of_verdict(verdict, report)
     assert "<svg" in report_page(report)

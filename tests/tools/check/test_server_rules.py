@@ -126,7 +126,7 @@ def test_server_that_returns_success_for_creating_an_existing_channel_breaks_no_
 
 
 @pytest.mark.parametrize(("names", "expected"), [("ab", {}), ("abb", {}), ("abababab", {"S9": "wrong"})])
-def test_election_is_wrong_only_if_the_servers_never_agree(names, expected):
+def test_election_rule_fails_only_if_the_servers_never_agree_on_a_coordinator(names, expected):
     assert failures("server", with_announcements(names)) == expected
 
 

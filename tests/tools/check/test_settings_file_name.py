@@ -6,7 +6,7 @@ from coreto.tools.check.programs.submission import SubmissionError, read_submiss
 
 
 @pytest.mark.parametrize("name", ["check.toml", "check.TOML", "Check.toml"])
-def test_file_is_read_in_any_case(name, tmp_path):
+def test_checker_settings_file_name_is_case_insensitive(name, tmp_path):
     (tmp_path / name).write_text("nonsense = 1", "utf-8")
     with pytest.raises(SubmissionError, match="nonsense"):
         read_submission(tmp_path)

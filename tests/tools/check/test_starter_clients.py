@@ -17,6 +17,6 @@ def checks(request):
 
 
 @pytest.mark.parametrize("case", marked(cases_of("client", "reference"), FURTHER, but=IN_CI), ids=str)
-def test_program_with_one_error_breaks_only_one_rule(checks, case):
+def test_starter_client_with_one_planted_bug_fails_only_the_matching_rule(checks, case):
     report = checks[str(case)].result()
     assert failures(report) == expected(case.name), story(report)

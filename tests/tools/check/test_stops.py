@@ -33,7 +33,7 @@ def test_exit_is_reported_with_its_last_lines_and_the_preceding_kill():
     assert stop.lines[-1] == "KeyError: 'x'"
 
 
-def test_silent_bot_counts_as_stopped_unless_the_recording_ended():
+def test_silent_bot_is_reported_as_stopped_unless_the_recording_was_cut_short():
     record = recorded("", part=2)
     later = TapInput("tick", max(entry.time for entry in record.entries) + 60)
     record = msgspec.structs.replace(record, entries=[*record.entries, later], actions=[])
@@ -41,7 +41,7 @@ def test_silent_bot_counts_as_stopped_unless_the_recording_ended():
     assert judge(msgspec.structs.replace(record, is_cut_short=True)).stops == ()
 
 
-def test_report_starts_with_the_reading_and_stops_then_shows_each_failure_with_picture_and_fix(tmp_path, capsys):
+def test_report_shows_inferred_setup_then_crashes_then_failures_then_passes(tmp_path, capsys):
     record = recorded("bot-deaf-clock", part=3)
     kill = next(act for act in record.actions if act.kind == "kill")
     (tmp_path / "system.record").write_bytes(encode_record(with_exit(record, "b1", kill.time + 0.01)))

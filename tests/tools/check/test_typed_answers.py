@@ -44,7 +44,7 @@ def test_answers_from_the_file_are_typed_in_order_and_the_last_one_is_repeated()
 
 @pytest.mark.parametrize("shape", ["{}. {}", "[{}] {}", "{} - {}"])
 @pytest.mark.parametrize(("goal", "number"), [("users", 1), ("write", 3), ("join", 4)])
-def test_option_is_found_after_another_threads_output(shape, goal, number):
+def test_checker_finds_a_menu_option_despite_interleaved_output_from_another_thread(shape, goal, number):
     names = ("Listar usuários", "Criar canal", "Publicar em canal", "Inscrever em canal")
     lines = [shape.format(place, name) for place, name in enumerate(names, 1)]
     lines[number - 1] = f"\n[Receptor] relógio 1040{lines[number - 1]}\n"

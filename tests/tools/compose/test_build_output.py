@@ -24,10 +24,10 @@ def test_buildkit_output_shows_only_the_failed_step():
 
 
 @pytest.mark.parametrize("step", ["Step 3/3 : RUN mvn", "[1/2] STEP 3/3: RUN mvn"])
-def test_other_builders_show_their_last_step(step):
+def test_build_error_without_buildkit_shows_the_last_build_step(step):
     lines = ["Step 2/3 : RUN other", "error of no importance", step, " ---> Running in 0123", *COMPILER, "code: 1"]
     assert explanation(lines) == [step, *KEPT, "code: 1"]
 
 
-def test_failure_outside_a_step_is_shown():
+def test_build_error_outside_any_build_step_is_shown():
     assert explanation(["#1 load Dockerfile", "#1 DONE 0.0s", "ERROR: unknown: RUNN"]) == ["ERROR: unknown: RUNN"]

@@ -65,7 +65,7 @@ def test_each_missing_engine_feature_has_its_own_message(code, install):
         ("podman", {"host": PODMAN | {"cgroupManager": "cgroupfs"}}, ["health checks"]),
     ],
 )
-def test_doctor_says_what_an_engine_cannot_do(install, program, answer, lacks):
+def test_doctor_lists_the_features_that_the_container_engine_lacks(install, program, answer, lacks):
     install(program, f"echo '{json.dumps(answer)}'")
     install("docker-compose", "echo 2.40.3")
     (finding,) = check_docker()

@@ -25,12 +25,12 @@ def archive(**contents):
     return io.BytesIO(stream.getvalue())
 
 
-def test_small_files_and_a_missing_path_count_as_complete():
+def test_container_archive_that_is_empty_or_has_only_small_files_is_read_completely():
     assert read_archive(archive(a=b"1", b=b"2" * 100), "/") == Files({"/a": b"1", "/b": b"2" * 100}, is_whole=True)
     assert read_archive(io.BytesIO(), "/") == Files({}, is_whole=True)
 
 
-def test_big_file_keeps_its_start_and_end_and_the_next_file_is_read():
+def test_large_file_in_a_container_archive_is_truncated_and_later_files_are_still_read():
     read = read_archive(archive(log=b"head" + b"x" * 999 + b"tail", texts=b"stored"), "/data")
     assert read == Files({"/data/log": b"headtail", "/data/texts": b"stored"}, is_whole=False)
 
@@ -40,6 +40,6 @@ def test_exceeding_the_byte_limit_truncates_the_largest_file():
     assert read == Files({"/a": b"a" * 90, "/b": b"b" * 8, "/texts": b"t" * 20}, is_whole=False)
 
 
-def test_too_many_files_or_a_broken_stream_count_as_incomplete():
+def test_container_archive_that_is_truncated_or_has_too_many_files_is_marked_incomplete():
     assert not read_archive(archive(**dict.fromkeys("abcdef", b"")), "/").is_whole
     assert not read_archive(io.BytesIO(archive(a=b"a" * 90).read(550)), "/").is_whole

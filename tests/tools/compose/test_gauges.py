@@ -12,7 +12,7 @@ def offset_of(clock):
     return round(unix - monotonic, 3)
 
 
-def test_clock_ignores_a_late_reading_and_follows_a_step_in_both_directions():
+def test_container_clock_offset_ignores_delayed_readings_but_follows_clock_jumps():
     clock = EngineClock()
     clock.add_reading(1000.0, 10.0)
     clock.add_reading(1000.5, 13.0)
@@ -25,7 +25,7 @@ def test_clock_ignores_a_late_reading_and_follows_a_step_in_both_directions():
 
 
 @pytest.mark.parametrize(("free", "per_second"), [(50 * GIB, 150 * MIB), (50 * GIB, 3 * GIB), (GIB, 20 * MIB)])
-def test_disk_filling_loop_is_stopped_with_seconds_to_spare(free, per_second):
+def test_fast_filling_disk_is_detected_a_few_seconds_before_it_reaches_the_reserve(free, per_second):
     disk, now, reserve = DiskWatch(), 0.0, min(2 * GIB, free // 4)
     while not disk.is_nearly_full(left := int(free - now * per_second), now):
         now += 0.5

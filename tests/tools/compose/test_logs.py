@@ -11,7 +11,7 @@ def burst(throttle, count):
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_burst_keeps_its_first_and_last_lines(language):
+def test_log_throttle_keeps_the_first_and_last_lines_of_a_burst(language):
     throttle = Throttle()
     assert burst(throttle, 1000) == [str(number) for number in range(200)]
     assert throttle.flush(7.9) == []
@@ -23,7 +23,7 @@ def test_burst_keeps_its_first_and_last_lines(language):
     assert throttle.flush(9.0) == []
 
 
-def test_buffered_lines_come_before_the_next_second_and_are_not_reported_as_lost():
+def test_log_throttle_flushes_buffered_lines_in_order_without_reporting_a_loss():
     throttle = Throttle()
     burst(throttle, 202)
     assert throttle.add_line("next", 8.1) == [("200", 7.5), ("201", 7.5), ("next", 8.1)]

@@ -11,7 +11,7 @@ from coreto.tools.compose.plan import ProjectLimits, RunPlan
 from tests.tools.compose.planning import bind, planned, written
 
 
-def test_unsupported_settings_are_replaced_by_ours(tmp_path):
+def test_unsupported_compose_settings_are_replaced_with_safe_values(tmp_path):
     theirs = {
         "command": ["serve"], "restart": "always", "pull_policy": "always", "ports": [{"target": 80}],
         "logging": {"driver": "syslog"}, "labels": {"coreto.run": "other"}, "pids_limit": -1, "dns": ["192.0.2.1"],
@@ -60,13 +60,13 @@ def test_built_image_never_overwrites_a_users_image(tmp_path):
     assert (other.builds.keys() & {image}, other.owner == plan.owner) == (set(), False)
 
 
-def test_engines_own_network_and_the_machines_time_zone_are_not_used(tmp_path):
+def test_compose_bridge_network_mode_and_host_time_zone_mount_are_dropped(tmp_path):
     theirs = {"network_mode": "bridge", "volumes": [bind("/etc/localtime", "/etc/localtime")]}
     service = written(planned(tmp_path, a=theirs))["services"]["a"]
     assert ("network_mode" in service, list(service["networks"]), service["volumes"]) == (False, ["default"], [])
 
 
-def test_other_services_are_named_by_their_first_container(tmp_path):
+def test_compose_reference_to_a_scaled_service_resolves_to_its_first_container(tmp_path):
     sharing = {"network_mode": "service:b", "ipc": "service:b", "pid": "service:b", "volumes_from": ["b:ro"]}
     service = written(planned(tmp_path, a=sharing, b={"scale": 2}))["services"]["a"]
     assert [service[key] for key in sharing] == [*["service:b-1"] * 3, ["b-1:ro"]]
@@ -74,7 +74,7 @@ def test_other_services_are_named_by_their_first_container(tmp_path):
         written(planned(tmp_path, a=sharing))
 
 
-def test_mount_inside_a_writable_mount_is_pinned_at_every_level(tmp_path):
+def test_every_directory_leading_to_a_nested_bind_mount_gets_its_own_mount(tmp_path):
     top = tmp_path.resolve()
     plan = planned(
         top,
@@ -118,7 +118,7 @@ def test_container_count_is_limited_and_names_are_unique(tmp_path):
         plan.add("a")
 
 
-def test_fixed_address_keeps_the_range_of_the_others(tmp_path):
+def test_compose_network_with_a_static_address_keeps_its_configured_ip_range(tmp_path):
     pool = {"subnet": "172.28.0.0/16", "ip_range": "172.28.5.0/24"}
     top = {"networks": {"default": {"ipam": {"config": [pool | {"internal": "false"}, {"subnet": "fd00::/64"}]}}}}
     plan = planned(tmp_path, top=top, a={"networks": {"default": {"ipv4_address": "172.28.0.2"}}})

@@ -16,13 +16,13 @@ def no_such_name(name, protocol=17):
 
 
 @pytest.mark.parametrize("size", [1, 7, 1000])
-def test_only_lookups_of_the_projects_names_are_removed(size):
+def test_dns_filter_drops_failed_lookups_only_for_the_projects_own_host_names(size):
     kept = no_such_name(b"brokre") + no_such_name(b"broker", protocol=6)
     stream, sieve = HEADER + no_such_name(b"Broker") + kept, OwnNamesFilter(["broker"])
     assert b"".join(sieve.feed(stream[at : at + size]) for at in range(0, len(stream), size)) == HEADER + kept
 
 
-def test_podman_timestamps_inside_a_line_are_removed_and_the_programs_are_kept():
+def test_podman_timestamps_are_stripped_from_log_lines_but_program_timestamps_are_kept():
     stamp, own = "2026-03-01T12:00:00.123456789-03:00 ", "2026-03-01T12:00:00.123Z "
     assert without_inner_stamps(f"{stamp}at {own}half{stamp} whole{stamp}") == f"{stamp}at {own}half whole"
 

@@ -98,7 +98,7 @@ def test_override_file_is_read_and_validated(read):
         read(PLAIN)
 
 
-def test_harmless_settings_and_files_inside_are_accepted(read):
+def test_harmless_compose_settings_and_files_inside_the_project_are_accepted(read):
     (read.folder / "sub/own.env").write_text("\ufeffFROM_FILE=yes\r\n", "utf-8")
     (read.folder / "sub/base.yml").write_text("services: {base: {image: one, env_file: own.env}}")
     model = read("""
@@ -150,7 +150,7 @@ def test_invalid_file_gives_a_one_sentence_error(read, text, reason):
     assert str(read.folder) not in str(error.value)
 
 
-def test_plan_keeps_service_names_but_not_the_users_image_names(read):
+def test_generated_compose_file_keeps_service_names_but_renames_images(read):
     text = """
 services:
   server: {build: ., image: "python:3.12", deploy: {replicas: 2}}
@@ -165,7 +165,7 @@ services:
         RunPlan(read("services: {a: {image: one, scale: 26}}"), read.folder, "run", read.folder, ProjectLimits())
 
 
-def test_nearest_compose_file_is_found_and_a_tie_is_reported(tmp_path):
+def test_shallowest_compose_file_is_chosen_and_a_tie_is_reported(tmp_path):
     with pytest.raises(ComposeError, match="no compose file"):
         find_compose_file(tmp_path)
     for name in ("node_modules/compose.yml", "src/docker-compose.yml", "src/old/compose.yaml"):

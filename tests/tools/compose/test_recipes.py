@@ -35,7 +35,7 @@ def dockerfile(job):
     return (job.folder / "Dockerfile").read_bytes().decode()
 
 
-def test_each_value_is_one_argument_and_none_comes_from_the_environment(jobs_of):
+def test_docker_build_options_cannot_inject_arguments_or_read_the_host_environment(jobs_of):
     secret, more = jobs_of.copy / "s,type=env,env=MARK", jobs_of.copy / '.${""}.'
     secret.write_text("theirs")
     build = {
@@ -73,7 +73,7 @@ def test_cache_mount_gets_a_project_specific_id(jobs_of, mount):
         "FROM base\nCOPY --from=dir:/beside a b",
     ],
 )
-def test_dockerfile_that_reaches_beyond_its_build_is_refused(jobs_of, text):
+def test_dockerfile_that_accesses_resources_outside_its_build_is_refused(jobs_of, text):
     with pytest.raises(RefusedError):
         jobs_of(a={"text": text})
 
@@ -85,13 +85,13 @@ def test_harmless_dockerfile_stays_as_it_is(jobs_of, encoding):
 
 
 @pytest.mark.parametrize("contexts", [{}, {"group-base": "service:base"}])
-def test_image_of_another_service_is_built_first_and_found_by_our_name(jobs_of, contexts):
+def test_dockerfile_based_on_another_services_image_is_rewritten_to_use_the_renamed_image(jobs_of, contexts):
     server = {"text": "FROM group-base:latest\n", "build": {"additional_contexts": contexts}}
     job, base = jobs_of("classic", server=server, base={})
     assert (dockerfile(job), job.base_images, base.base_images) == (f"FROM {base.image}\n", {base.image}, set())
 
 
-def test_image_named_like_its_own_base_is_not_used_as_a_base_for_others(jobs_of):
+def test_service_image_named_after_its_own_base_does_not_shadow_that_base_for_others(jobs_of):
     assert [dockerfile(job) for job in jobs_of(a={"image": "base"}, b={})] == ["FROM base\n"] * 2
 
 

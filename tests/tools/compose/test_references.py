@@ -61,7 +61,7 @@ def test_dot_dot_after_a_link_is_resolved_lexically(given_to_compose):
 
 
 @pytest.mark.skipif(os.name != "posix", reason="the paths are written with /")
-def test_compose_gets_the_paths_that_were_checked(given_to_compose):
+def test_compose_receives_the_resolved_paths_that_were_validated(given_to_compose):
     text = "services:\n  a:\n    env_file: [&own 'sub/../.env.${MODE}', a?b]\n  b: {extends: a, label_file: *own}\n"
     assert yaml.safe_load(given_to_compose(text))["services"] == {
         "a": {"env_file": ["TOP/.env.dev", "TOP/a?b"]},

@@ -75,7 +75,7 @@ def wait_for_line(run, name, text, count=1):
     wait_until(lambda: sum(text in line for line in run.observer.lines[name]) >= count, f"{name}: {text}", SECONDS)
 
 
-def test_project_can_be_tapped_faulted_and_removed(engine, tmp_path, context):
+def test_compose_project_runs_with_traffic_capture_and_faults_and_is_cleaned_up(engine, tmp_path, context):
     folder = shutil.copytree(PROJECT, tmp_path / "Trabalho $1 ção")
     before, seen, events, progress = files_of(folder), Seen(), [], []
     with ProjectRun(engine, folder, seen, sink=events.append) as run:
@@ -233,7 +233,7 @@ def test_container_that_is_created_during_the_removal_is_removed_too(engine, tmp
 
 
 @pytest.mark.nightly("a further project in containers; CI has one that runs and one that fails to build")
-def test_bad_command_leaves_the_others_running_until_the_time_is_up(engine, tmp_path):
+def test_container_that_fails_to_start_leaves_the_others_running_until_the_time_limit(engine, tmp_path):
     services = """
     good: {image: "python:3.11-slim", command: sleep 600}
     bad: {image: "python:3.11-slim", command: no-such-program, depends_on: [good]}
@@ -270,7 +270,7 @@ time.sleep(600)
 
 
 @pytest.mark.nightly("a further project in containers; CI injects faults into one")
-def test_loss_rate_and_engine_times_are_accurate_and_a_filling_disk_stops_the_run(engine, tmp_path, monkeypatch):
+def test_compose_run_injects_packet_loss_accurately_and_stops_when_the_disk_fills(engine, tmp_path, monkeypatch):
     true_time, seen, events = time.time, Seen(), []
     monkeypatch.setattr(time, "time", lambda: true_time() + 86_400)
     (tmp_path / "a.py").write_text(PINGING)
@@ -298,7 +298,7 @@ a: {build: {context: ., secrets: [s]}, command: cat /found}
 """
 
 
-def test_build_gets_its_own_secret_and_base_but_not_the_users_cache(engine, tmp_path, monkeypatch):
+def test_image_build_gets_its_own_secret_and_base_image_but_not_the_hosts_build_cache(engine, tmp_path, monkeypatch):
     if engine.traits.builder == "classic":
         pytest.skip("the classic builder has no secrets and no caches")
     monkeypatch.setenv("DOCKER_TEST_MARK", "variable of the user")
@@ -321,7 +321,7 @@ def test_build_gets_its_own_secret_and_base_but_not_the_users_cache(engine, tmp_
     assert run.observer.lines["a"] == ["base secret"]
 
 
-def test_engine_that_cannot_capture_says_so_before_the_build(engine, tmp_path, monkeypatch):
+def test_failure_to_capture_traffic_is_reported_before_any_image_is_built(engine, tmp_path, monkeypatch):
     arguments, progress = helper_image.tcpdump_arguments, []
     monkeypatch.setattr(
         helper_image, "tcpdump_arguments", lambda traits, run, _bridge: arguments(traits, run, "elsewhere")

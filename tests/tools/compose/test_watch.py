@@ -8,7 +8,7 @@ from coreto.tools.compose import watch
 from coreto.tools.compose.engine import ComposeError
 
 
-def test_slow_engine_is_not_mistaken_for_a_finished_project(monkeypatch):
+def test_docker_timeout_is_not_mistaken_for_a_finished_project(monkeypatch):
     monkeypatch.setattr(watch, "COMMAND_SECONDS", 0.0)
     watching = watch.ProjectWatch(None, None, None, threading.Condition(), print, None)
     with pytest.raises(ComposeError, match="Docker did not finish within"):

@@ -71,7 +71,7 @@ def test_diagram_of_an_election_contains_only_servers_and_election_messages(stor
 
 
 @pytest.mark.parametrize("language", STEPS)
-def test_text_diagram_matches_the_stored_one(language):
+def test_text_diagram_matches_its_golden_file(language):
     activate(language)
     assert draw_text(real("kill-3.jsonl")) == (GOLDEN / f"kill-3-{language}.txt").read_text("utf-8")
 

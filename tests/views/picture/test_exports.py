@@ -33,7 +33,7 @@ def parsed(log):
     return [(match["host"], json.loads(match["clock"]), match["event"]) for match in found]
 
 
-def test_shiviz_expression_matches_every_event(history):
+def test_shiviz_parser_regex_matches_every_exported_event(history):
     events = parsed(write_shiviz(history))
     assert len(events) == EVENTS
     assert [host for host, _clock, _event in events] == [event.lane for event in history.events]

@@ -66,7 +66,7 @@ def test_vector_clock_counts_the_events_of_its_lane_and_increases_from_sender_to
 
 @settings(deadline=None, max_examples=40)
 @given(journals(), st.data())
-def test_part_of_a_history_omits_arrows_that_start_or_end_outside_it(events, data):
+def test_subset_of_a_diagram_omits_arrows_that_start_or_end_outside_it(events, data):
     history = make_history(events)
     places = sorted(data.draw(st.sets(st.integers(0, len(events) - 1))))
     part = subset(history, places)

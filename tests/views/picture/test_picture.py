@@ -113,7 +113,7 @@ def test_most_election_messages_in_the_journal_are_drawn_as_arrows(name):
 
 @settings(deadline=None, max_examples=15)
 @given(journals())
-def test_picture_is_well_formed_and_reproducible(events):
+def test_svg_diagram_is_well_formed_and_reproducible(events):
     picture = lay_out(select_events(events, everything(events)), "<title> & more")
     svg = write_svg(place_diagram(picture))
     assert svg == write_svg(place_diagram(picture))
@@ -195,7 +195,7 @@ def test_journal_without_messages_can_be_drawn():
     assert "suspects" in draw_text(events)
 
 
-def test_stored_pictures_are_up_to_date():
+def test_generated_documentation_diagrams_are_up_to_date():
     from scripts.generating.drawings import pictures
 
     for drawn in pictures.PICTURES:

@@ -60,7 +60,7 @@ def test_entry_applied_by_many_servers_counts_as_one_commit():
     assert sum(value for _time, value in points(curve)) * (times[1] - times[0]) == pytest.approx(50)
 
 
-def test_the_position_of_a_server_is_the_last_entry_it_applied():
+def test_log_plot_shows_the_last_applied_index_of_each_server():
     events = [applied("s1", 100.0, 1, 4), applied("s1", 101.0, 5), applied("s2", 101.5, 1, 2)]
     curves = {curve.label: points(curve) for curve in panel(events, "log").curves}
     assert curves == {"s1": [(0.0, 4.0), (1.0, 5.0)], "s2": [(1.5, 2.0)]}

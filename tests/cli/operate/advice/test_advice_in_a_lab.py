@@ -93,7 +93,7 @@ def start_lab(lab, start, up):
 
 
 @further_lab
-def test_damaged_or_blank_server_suggests_a_reset_that_lets_it_vote_again(lab, start_lab, start, run_cli):
+def test_reset_suggested_for_a_damaged_server_makes_it_a_voter_again(lab, start_lab, start, run_cli):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
     refused = run_cli("exec", "restart lab2 --blank-disk", "--data", lab.first)
@@ -110,9 +110,7 @@ def test_damaged_or_blank_server_suggests_a_reset_that_lets_it_vote_again(lab, s
 
 @further_lab
 @pytest.mark.parametrize("loss", ["reset", "damage"])
-def test_first_machine_without_a_server_rejoins_the_cluster_instead_of_creating_a_new_one(
-    loss, lab, start_lab, up, run_cli
-):
+def test_first_lab_machine_rejoins_the_existing_cluster_after_losing_its_server_data(loss, lab, start_lab, up, run_cli):
     first, servers = start_lab(*NAMES)
     lab.wait_for_voter("lab2")
     assert first.end() == 0
@@ -134,7 +132,7 @@ def test_first_machine_without_a_server_rejoins_the_cluster_instead_of_creating_
 
 
 @further_lab
-def test_following_the_servers_advice_replaces_a_lost_first_machine(lab, start_lab, up, run_cli, tmp_path):
+def test_suggested_takeover_command_replaces_a_lost_first_lab_machine(lab, start_lab, up, run_cli, tmp_path):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
     first.kill()
@@ -165,7 +163,7 @@ def test_lab_without_a_majority_resumes_after_a_restart_or_a_recovery(lab, start
 
 
 @further_lab
-def test_status_reports_two_reimaged_voters_and_suggests_a_working_recovery(lab, start, up, run_cli):
+def test_status_reports_two_voters_that_lost_their_data_and_suggests_a_working_recovery(lab, start, up, run_cli):
     first = start("up", "--no-repl", "--data", lab.first)
     first.wait_said("Waiting for")
     for name in NAMES:
@@ -193,7 +191,7 @@ def test_server_key_is_replaced_only_by_a_valid_join_code(lab, start, start_lab)
     wait_until(lambda: (folder / KEY_FILE).exists() and read_key(folder) == own_key, "the code is stored", SECONDS)
 
 
-def test_following_the_error_advice_starts_or_recovers_the_last_lab_server(lab, start, up, run_cli, tmp_path):
+def test_commands_suggested_in_errors_start_or_recover_the_last_remaining_lab_server(lab, start, up, run_cli, tmp_path):
     folder = lab.folder / "lab2"
     server, recover = advised(run_cli("up", "--data", folder).stderr, "belongs to the single server", HOST=ADDRESS)
     alone = start(*server, *lab.flags("lab2"))

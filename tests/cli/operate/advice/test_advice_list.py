@@ -46,14 +46,14 @@ def test_every_suggested_command_is_covered_by_a_test(advice):
     assert [message for message in advice if not any(words in message for words in followed)] == []
 
 
-def test_suggested_command_that_changes_files_includes_its_folder(advice):
+def test_suggested_destructive_commands_always_include_the_data_flag(advice):
     """Without --data it would change the default folder, which may hold another cluster."""
     for message in advice:
         for command in re.findall(r"coreto (?:reset|recover|restore|move-log)[^`]*", MENTION.sub("", message)):
             assert " --data " in command, message
 
 
-def test_notice_is_short():
+def test_user_facing_notices_stay_within_the_word_limit():
     files = [path for source in NOTICES for path in [APP / source, *(APP / source).rglob("*.py")] if path.is_file()]
     notices = [call.args[0].value for call in calls_in(files, "_", "N_") if isinstance(call.args[0], ast.Constant)]
     assert len(notices) > 60
@@ -61,7 +61,7 @@ def test_notice_is_short():
 
 
 @pytest.mark.parametrize("language", texts.LANGUAGES)
-def test_every_page_mentioned_in_a_message_exists(language, run_cli):
+def test_every_guide_chapter_mentioned_in_an_error_or_notice_exists(language, run_cli):
     names = set(re.findall(r"`coreto guide ([a-z-]+)`", " ".join(messages_with_commands())))
     all_chapters = list(chapters(documents(), language))
     assert names >= {"lab", "operations"}

@@ -64,14 +64,14 @@ def has_messages(data):
             wait_for_messages(server["address"])
 
 
-def test_command_suggested_by_each_error_starts_the_stopped_cluster(data, run_cli, up):
+def test_errors_about_a_stopped_cluster_suggest_a_command_that_starts_it(data, run_cli, up):
     (command,) = advised(run_cli("exec", "servers", "--data", data).stderr, "No running cluster is using the folder")
     assert advised(run_cli("admin", "list", "--data", data).stderr, "No cluster is running on the folder") == [command]
     assert advised(run_cli("recover", "--new-cluster", "--data", data).stderr, "are intact: just start") == [command]
     wait_for_messages(up(command).broker)
 
 
-def test_one_damaged_server_of_three_is_wiped_and_copies_the_messages(data, run_cli):
+def test_suggested_reset_repairs_one_damaged_server_out_of_three(data, run_cli):
     damage(data / "servers/s2")
     said = []
     with running(plan(data=data, say=said.append)):
@@ -80,7 +80,9 @@ def test_one_damaged_server_of_three_is_wiped_and_copies_the_messages(data, run_
     has_messages(data)
 
 
-def test_two_damaged_servers_of_three_are_recovered_or_restored(data, backup, tmp_path, run_cli):
+def test_suggested_recovery_and_restore_both_work_when_two_of_three_servers_are_damaged(
+    data, backup, tmp_path, run_cli
+):
     damage(data / "servers/s1")
     damage(data / "servers/s3")
     recover, restore = advised(refusal(data), "too few servers are undamaged", BACKUP=backup, NEW=tmp_path / "new")
@@ -94,7 +96,7 @@ def test_two_damaged_servers_of_three_are_recovered_or_restored(data, backup, tm
     has_messages(tmp_path / "new")
 
 
-def test_lost_folders_of_a_majority_are_recovered(data, run_cli, up):
+def test_suggested_recovery_works_after_most_server_folders_were_deleted(data, run_cli, up):
     shutil.rmtree(data / "servers/s2")
     shutil.rmtree(data / "servers/s3")
     recovered = follow(run_cli, *advised(refusal(data), "If these folders were moved"))
@@ -114,7 +116,7 @@ def test_cluster_without_an_intact_server_is_restored_from_its_backup(data, back
     has_messages(tmp_path / "new")
 
 
-def test_single_server_wiped_by_a_script_is_restored_from_its_copy(tmp_path, run_cli):
+def test_wiped_single_server_can_be_restored_from_the_automatic_backup(tmp_path, run_cli):
     data = tmp_path / "my class"
     with running(plan(data=data, servers=1)) as cluster:
         write_messages(cluster.info()["broker"])
@@ -125,13 +127,13 @@ def test_single_server_wiped_by_a_script_is_restored_from_its_copy(tmp_path, run
         wait_for_messages(cluster.info()["broker"])
 
 
-def test_cluster_that_a_script_resets_is_restored_from_its_copy(data, tmp_path, run_cli):
+def test_cluster_can_be_restored_from_the_automatic_backup_after_a_reset(data, tmp_path, run_cli):
     answer = follow(run_cli, ["reset", "--data", data])
     follow(run_cli, *advised(answer.stderr, "The old data was set aside", NEW=tmp_path / "new"))
     has_messages(tmp_path / "new")
 
 
-def test_cluster_with_only_blank_disks_is_restored_from_the_suggested_copy(data, tmp_path, run_cli):
+def test_cluster_with_all_disks_wiped_can_be_restored_from_the_suggested_backup(data, tmp_path, run_cli):
     folder = DataFolder(data)
     for former in read_contents(folder).identities:
         blank_disk(folder, former.name)
@@ -144,7 +146,7 @@ def test_cluster_with_only_blank_disks_is_restored_from_the_suggested_copy(data,
     has_messages(tmp_path / "new")
 
 
-def test_server_only_machine_explains_how_to_check_the_cluster(data, tmp_path, run_cli):
+def test_error_on_a_server_only_machine_suggests_a_working_status_command(data, tmp_path, run_cli):
     lock = FolderLock(tmp_path / SERVER_LOCK)
     assert lock.take()
     said = run_cli("exec", "status", "--data", tmp_path).stderr
@@ -155,7 +157,7 @@ def test_server_only_machine_explains_how_to_check_the_cluster(data, tmp_path, r
         assert "coordinator" in run_cli(*command, "--base-port", base_port).stdout
 
 
-def test_older_copy_of_a_server_is_wiped_and_copies_the_messages(data, tmp_path, run_cli):
+def test_suggested_reset_repairs_a_server_started_from_an_outdated_data_folder(data, tmp_path, run_cli):
     older = shutil.copytree(data / "servers/s1", tmp_path / "older")
     for _ in range(2):  # a server stores what it knows of the others with its next write
         with running(plan(data=data)) as cluster, Client(cluster.broker, context=cluster.context) as client:
@@ -174,7 +176,7 @@ def test_older_copy_of_a_server_is_wiped_and_copies_the_messages(data, tmp_path,
     has_messages(data)
 
 
-def test_server_that_halts_for_a_bug_or_a_failing_disk_is_wiped_and_copies_the_messages(data, run_cli):
+def test_suggested_reset_repairs_a_server_halted_by_a_bug_or_a_failing_disk(data, run_cli):
     """A healthy cluster never says these. The tests of the core and of the store reach them."""
     chosen = {"NAME": "s3", "FOLDER": data}
     fields = {"index": 3, "commit": 4}
@@ -186,7 +188,7 @@ def test_server_that_halts_for_a_bug_or_a_failing_disk_is_wiped_and_copies_the_m
     has_messages(data)
 
 
-def test_start_without_a_coordinator_suggests_doctor_which_changes_nothing(data, run_cli, monkeypatch):
+def test_startup_timeout_suggests_the_doctor_command_which_keeps_all_messages(data, run_cli, monkeypatch):
     def never_ready(events, *arguments, create=ClusterEvents.__init__):
         create(events, *arguments)
         events.ready.set = lambda: None
@@ -199,7 +201,7 @@ def test_start_without_a_coordinator_suggests_doctor_which_changes_nothing(data,
     has_messages(data)
 
 
-def test_upgrade_backup_contains_the_old_folders_messages(tmp_path, run_cli):
+def test_backup_made_before_an_upgrade_restores_all_messages(tmp_path, run_cli):
     def histories(folder):
         with running(plan(data=folder, say=said.append)) as up, Client(up.broker, context=up.context) as client:
             return [row.message for channel in client.channels() for row in client.history(channel=channel)]
@@ -223,7 +225,7 @@ def test_cluster_without_a_prompt_suggests_commands_that_open_the_web_interface(
 
 
 @pytest.mark.nightly("starts a cluster and a server twice; CI has the erasure in test_erase.py")
-def test_joined_server_is_wiped_after_an_erasure_and_copies_the_other_messages(data, tmp_path, start, up, run_cli):
+def test_reset_suggested_after_an_erase_lets_a_joined_server_rejoin_and_catch_up(data, tmp_path, start, up, run_cli):
     def join():
         cluster = up(["up", "--data", data], base_port=port)
         with Client(cluster.broker) as client:
@@ -242,7 +244,7 @@ def test_joined_server_is_wiped_after_an_erasure_and_copies_the_other_messages(d
 
 
 @pytest.mark.nightly("starts a process for each role; CI follows the advice to recover in a lab")
-def test_last_server_reports_two_lost_disks_and_can_be_recovered(tmp_path, start, up, run_cli):
+def test_surviving_server_suggests_a_working_recovery_when_two_peers_lose_their_data(tmp_path, start, up, run_cli):
     layout = Layout(tmp_path)
 
     def server(name, *more):
@@ -265,7 +267,7 @@ def test_last_server_reports_two_lost_disks_and_can_be_recovered(tmp_path, start
     wait_for_messages(up(*advised(follow(run_cli, command).stdout, "Start it with")).broker)
 
 
-def test_roles_suggested_for_external_servers_can_be_started(start, run_cli, tmp_path, monkeypatch):
+def test_commands_suggested_for_using_external_servers_start_successfully(start, run_cli, tmp_path, monkeypatch):
     """External servers keep the messages, so there are none of ours to find."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
     refused = run_cli("up", "--ephemeral", "--foreign-servers", "--listen", "0.0.0.0")

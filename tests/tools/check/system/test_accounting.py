@@ -105,7 +105,7 @@ def test_servers_that_crash_at_every_restart_fail_the_storage_rule():
     assert lines.index("What stopped, and when") < next(n for n, line in enumerate(lines) if TRACEBACK in line) < 30
 
 
-def test_crash_during_a_fault_is_named_in_the_first_verdict():
+def test_bot_crash_during_a_server_outage_is_reported_as_fragile_with_its_traceback():
     first = verdicts_of(planted(BotCrashesWithAServer, 5))["P1"]
     assert first.result == "fragile"
     assert "bot-1" in first.cause
@@ -113,14 +113,14 @@ def test_crash_during_a_fault_is_named_in_the_first_verdict():
 
 
 @pytest.mark.parametrize("habit", [UnservedBot, BotWithItsOwnBroker])
-def test_unserved_bot_fails_and_its_silent_server_gives_one_question(habit):
+def test_bot_that_gets_no_replies_fails_and_leaves_at_most_one_rule_undecided(habit):
     verdicts = verdicts_of(planted(habit, 2))
     assert verdicts["P4"].result == "wrong"
     assert "bot-3" in verdicts["P4"].cause
     assert len([rule for rule, verdict in verdicts.items() if verdict.result == "no verdict"]) <= 1
 
 
-def test_topics_with_a_terminator_pass_every_rule():
+def test_project_whose_topics_end_in_a_terminator_passes_every_rule():
     assert {verdict.result for verdict in verdicts_of(planted(TopicTerminator, 5)).values()} == {"ok"}
 
 
@@ -134,6 +134,6 @@ def test_correct_project_never_fails_wherever_its_recording_ends(seed):
         assert [(verdict.rule, verdict.cause) for verdict in verdicts if verdict.result == "wrong"] == [], share
 
 
-def test_recorded_defect_still_fails_when_the_recording_is_full():
+def test_defect_is_still_detected_if_the_recording_is_cut_short():
     report = judge(cut_short(recording_of(named("ChoosesInsideTheLoop")).record, 0.9))
     assert report.results()["P19"] == "wrong"

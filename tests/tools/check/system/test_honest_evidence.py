@@ -19,7 +19,7 @@ def not_ok(report):
     return {rule: result for rule, result in report.results().items() if result != "ok"}
 
 
-def test_every_pass_counts_its_cases_and_lists_what_was_skipped():
+def test_every_passing_verdict_states_how_many_cases_were_examined_and_what_was_skipped():
     causes = {rule: one.cause for rule, one in verdicts_of(named()).items()}
     assert [rule for rule, cause in causes.items() if not re.search(r"Cases examined: [1-9]", cause)] == []
     examined_in_full = [rule for rule, cause in causes.items() if "Not examined: " not in cause]
@@ -54,13 +54,13 @@ class BareCopy:
     ("habit", "part", "result"),
     [(BareAnswerToAnElection, 4, "wrong"), (BareRefusal, 3, "wrong"), (BareCopy, 5, "differs")],
 )
-def test_timestamp_and_clock_are_looked_for_in_every_message(habit, part, result):
+def test_checker_requires_a_timestamp_and_a_clock_in_every_kind_of_message(habit, part, result):
     verdicts = verdicts_of(planted(habit, part))
     assert [verdicts[rule].result for rule in ("P10", "P21")] == [result, result]
 
 
 @pytest.mark.parametrize(("body", "result"), [(b"READY", "ok"), (msgpack.packb({"op": "result"}), "differs")])
-def test_message_to_the_broker_is_skipped_only_if_it_is_a_bare_signal(body, result):
+def test_bare_ready_signal_to_the_broker_is_exempt_from_the_timestamp_requirement(body, result):
     class Reports:
         class World:
             server_socket = "DEALER"
@@ -135,7 +135,7 @@ class ReadsTheChannelUnderAnotherName:
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_defect_outside_the_usual_messages_does_not_pass(case, rule, result, words):
+def test_checker_does_not_pass_a_project_with_a_defect_in_a_rare_kind_of_message(case, rule, result, words):
     verdict = verdicts_of(case)[rule]
     assert (verdict.result, words in verdict.cause) == (result, True)
 
@@ -150,7 +150,7 @@ class AnnouncesOnAnotherTopic:
 
 
 @pytest.mark.parametrize("who", ["group", "teacher"])
-def test_corrected_election_topic_still_fails_the_required_topic_rule(who):
+def test_announcing_on_the_wrong_topic_still_fails_after_a_manual_topic_correction(who):
     record = recording_of(planted(AnnouncesOnAnotherTopic, 4)).record
     verdict = next(
         one for one in judge(record, **{who: Corrections(election_topic="_servers")}).verdicts if one.rule == "P29"
@@ -159,7 +159,7 @@ def test_corrected_election_topic_still_fails_the_required_topic_rule(who):
 
 
 @pytest.mark.parametrize("is_in_project", [True, False])
-def test_correction_that_hides_a_failure_gets_a_question_and_no_points(is_in_project):
+def test_student_correction_that_hides_a_failure_leaves_the_rule_undecided(is_in_project):
     class FirstBotHasNoTimestamp:
         class World:
             bots = ("bot-1", "bot-2", "bot-3")
@@ -191,7 +191,7 @@ def crashing(victim):
 
 
 @pytest.mark.parametrize(("victim", "servers"), [("server-3", 3), ("server-2", 2), ("reference", 2), ("bot-2", 2)])
-def test_crash_is_the_only_question_and_shows_its_error(victim, servers):
+def test_startup_crash_is_reported_once_and_dependent_rules_are_marked_not_reached(victim, servers):
     report = report_of(recording_of(planted(crashing(victim), 4)._replace(servers=servers)))
     print(*report_lines(report), sep="\n")
     crash, *blocked = (one for one in report.verdicts if one.result != "ok")

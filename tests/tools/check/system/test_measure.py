@@ -20,12 +20,12 @@ def results_of(case):
 
 
 @pytest.mark.parametrize("seed", range(repetitions(4)))
-def test_combined_variations_get_no_false_verdict(seed):
+def test_checker_gives_no_false_verdict_on_randomly_varied_projects(seed):
     case = case_of(seed)
     assert [one for one in outcomes(case, results_of(case)) if one[1] in ("false wrong", "false ok", "missed")] == []
 
 
-def test_each_rule_has_a_removed_feature_that_breaks_it():
+def test_each_system_rule_has_a_planted_defect_that_violates_it():
     removals = {one.name: one.breaks for one in variation.REMOVALS}
     assert [rule.number for rule in RULES if rule.number not in removals.get(rule.planted_defect, ())] == ["P1", "P2"]
 
@@ -40,7 +40,7 @@ def test_replicated_copies_on_the_election_topic_are_not_announcements():
     assert results_of(named("NoSecondElection", "OneTopic", part=5))["P29"] == "wrong"
 
 
-def test_missing_announcement_is_not_blamed_while_the_reference_lists_the_dead_coordinator():
+def test_announcement_rule_is_skipped_while_the_reference_still_lists_the_dead_coordinator():
     results = results_of(case_of(153))
     assert (results["P25"], results["P29"]) == ("wrong", "not reached")
 
@@ -55,7 +55,7 @@ def test_request_number_is_not_mistaken_for_a_clock(seed, field):
     assert [results[rule] for rule in ("P21", "P22", "P23")] == [field, "ok", "ok"]
 
 
-def test_uncertain_clock_field_causes_no_failure():
+def test_clock_rules_are_left_undecided_if_the_clock_field_is_ambiguous():
     results = results_of(named("Array", "HeartbeatCountsRequests", "PlainReference", part=3))
     assert (results["P21"], results["P23"]) == ("no verdict", "no verdict")
 
@@ -75,11 +75,11 @@ def test_uncertain_clock_field_causes_no_failure():
         ("PrintsInBoxes", {"part": 2}, "P34", "ok"),
     ],
 )
-def test_pass_needs_direct_evidence_of_the_requirement(names, how, rule, result):
+def test_checker_passes_a_requirement_only_with_direct_evidence(names, how, rule, result):
     assert results_of(named(*names.split(), **how))[rule] == result
 
 
-def test_bot_that_neither_prints_a_publication_nor_follows_its_clock_may_not_have_read_it():
+def test_clock_update_rule_is_undecided_if_a_bot_may_never_read_its_publications():
     class NeverReads:
         class Bot:
             def hear(self, topic, message):
@@ -88,15 +88,15 @@ def test_bot_that_neither_prints_a_publication_nor_follows_its_clock_may_not_hav
     assert results_of(planted(NeverReads, 3))["P23"] == "no verdict"
 
 
-def test_few_messages_in_another_channel_are_enough():
+def test_checker_detects_a_wrong_topic_even_if_only_a_few_messages_use_it():
     assert results_of(case_of(70, "second"))["P14"] == "wrong"
 
 
-def test_request_number_is_not_mistaken_for_its_kind():
+def test_checker_does_not_mistake_a_request_number_for_the_request_type():
     assert set(results_of(case_of(344)).values()) == {"ok"}
 
 
-def test_login_without_a_timestamp_hides_no_request_kind():
+def test_login_without_a_timestamp_fails_only_the_timestamp_rule():
     assert [rule for rule, result in results_of(case_of(1334)).items() if result == "wrong"] == ["P10"]
 
 
@@ -104,7 +104,7 @@ def test_protobuf_that_also_parses_as_a_messagepack_map_keeps_its_timestamp():
     assert results_of(case_of(1457))["P10"] == "ok"
 
 
-def test_long_interval_is_not_excused_because_few_of_its_requests_published():
+def test_clock_sync_rule_does_not_pass_a_long_interval_just_because_few_requests_published():
     assert results_of(case_of(1038))["P27"] == "no verdict"
 
 
@@ -113,11 +113,11 @@ def test_early_heartbeats_do_not_make_up_for_a_long_silence():
 
 
 @pytest.mark.nightly("a further seed that announces nobody; CI has such a system in test_system_rules.py")
-def test_heartbeats_are_not_announcements_while_one_server_is_down():
+def test_checker_does_not_mistake_heartbeats_for_announcements_while_a_server_is_down():
     assert results_of(case_of(254))["P29"] == "wrong"
 
 
-def test_server_crashed_by_a_checker_request_is_not_blamed_for_its_buffer():
+def test_storage_rule_is_undecided_if_a_checker_request_crashed_the_server_before_it_saved():
     class DiesOfAList:
         class Server:
             def on_channels(self, request):
@@ -133,7 +133,7 @@ def test_server_crashed_by_a_checker_request_is_not_blamed_for_its_buffer():
 
 
 @pytest.mark.nightly("a further late start; CI has servers that miss their first announcements")
-def test_servers_that_miss_their_first_election_are_restarted_before_a_second_long_outage():
+def test_checker_restarts_servers_that_missed_the_first_election_before_judging_failover():
     class WakesLate:
         class Server:
             def elect(self):
@@ -149,7 +149,7 @@ def test_servers_that_miss_their_first_election_are_restarted_before_a_second_lo
     assert report_of(recording).results()["P29"] == "wrong"
 
 
-def test_survivor_that_is_already_coordinator_need_not_announce():
+def test_surviving_server_that_is_already_coordinator_passes_without_announcing_again():
     class SplitsBeforeTheKill:
         class World:
             def files(self, name):
@@ -180,7 +180,7 @@ def test_bot_is_not_blamed_for_a_request_that_died_with_its_server():
     assert (results["P33"], results["P19"], results["P4"]) == ("ok", "ok", "ok")
 
 
-def test_file_torn_by_a_kill_is_fragile_and_not_wrong():
+def test_data_file_half_written_during_a_kill_is_graded_fragile_rather_than_wrong():
     class Torn:
         class World:
             def on_kill(self, name):
@@ -195,7 +195,7 @@ def test_file_torn_by_a_kill_is_fragile_and_not_wrong():
     assert results_of(planted(Torn, 1))["P11"] == "fragile"
 
 
-def test_neighbours_unnamed_file_in_a_shared_folder_is_not_a_replica():
+def test_another_servers_file_in_a_shared_volume_does_not_count_as_replication():
     class Numbered:
         class World:
             def volume(self, server):
@@ -211,7 +211,7 @@ def test_neighbours_unnamed_file_in_a_shared_folder_is_not_a_replica():
     assert results_of(planted(Numbered, 5))["P31"] == "wrong"
 
 
-def test_record_gives_the_same_verdicts_when_it_is_read_again():
+def test_judging_a_recording_twice_gives_the_same_verdicts():
     recording = recording_of(named("NoLogin", "Portuguese", "UnnamedOneof"))
     assert judge(recording.record) == report_of(recording)
 

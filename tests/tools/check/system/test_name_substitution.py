@@ -83,7 +83,7 @@ def request_with(body, protobuf):
 
 
 @pytest.mark.parametrize("format_name", ["msgpack", "protobuf", "protobuf without a schema"])
-def test_name_is_replaced_everywhere_or_the_request_is_not_sent(format_name):
+def test_replayed_request_has_the_user_name_replaced_everywhere_or_is_not_sent(format_name):
     encode = (lambda fields, name: msgpack.packb(plain(fields, name))) if format_name == "msgpack" else as_protobuf
     sent_count = 0
     for seed in range(repetitions(300)):

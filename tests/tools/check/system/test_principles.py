@@ -170,7 +170,7 @@ class Standby:
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_verdict_follows_the_effect(case, rule, result, words):
+def test_checker_verdict_depends_on_observed_behaviour(case, rule, result, words):
     verdict = verdicts_of(case)[rule]
     assert (verdict.result, words in verdict.cause) == (result, True)
 
@@ -293,19 +293,19 @@ def test_server_that_hangs_on_a_checker_request_is_not_blamed_for_its_silence():
     assert (verdict.result, "responding after a request from the checker" in verdict.cause) == ("no verdict", True)
 
 
-def test_checker_copies_its_clock_key_from_a_bot():
+def test_checker_requests_use_the_same_clock_field_as_the_projects_bots():
     messages = recording_of(in_2025(planted(FirstBotSendsNoClock, 4))).traffic.direct_messages
     assert next(one for one in messages if one.sender == "coreto").value_of("data", "lamport")
 
 
-def test_fast_refusals_during_an_outage_count_as_a_stall_with_specific_advice():
+def test_server_that_refuses_all_requests_during_an_outage_fails_with_specific_advice():
     report = report_of(recording_of(named("RefusesWithoutAllPeers")))
     verdict = next(one for one in report.verdicts if one.rule == "P33")
     assert (verdict.result, "carry on when a server is down" in verdict.fix) == ("wrong", True)
     assert float(re.findall(r"reply was ([\d.]+) s", report.fault_costs[0])[0]) > 20
 
 
-def test_unprinted_message_is_shown_with_the_surrounding_log():
+def test_verdict_about_an_unprinted_message_quotes_the_log_lines_from_that_time():
     class PrintsOnlyTheTime:
         class Server:
             def show(self, verb, message):
@@ -316,7 +316,7 @@ def test_unprinted_message_is_shown_with_the_surrounding_log():
 
 
 @pytest.mark.parametrize(("quiet_seconds", "period"), [(1.4, 1.4), (2.5, None)])
-def test_steady_period_counts_as_a_timer_only_while_the_checker_is_idle(quiet_seconds, period):
+def test_timer_period_is_inferred_only_if_it_persists_while_the_checker_is_idle(quiet_seconds, period):
     busy = [Interval(1.4, count, count, is_quiet=False) for count in (3, 4, 4, 12, 4, 3)]
     assert timer_seconds([*busy, Interval(quiet_seconds, 4, 4, is_quiet=True)]) == period
 
@@ -325,14 +325,14 @@ def with_rule(monkeypatch, number, **changes):
     monkeypatch.setattr(catalogue, "RULES", [msgspec.structs.replace(catalogue.SYSTEM_RULES[number], **changes)])
 
 
-def test_pass_contradicted_by_the_tap_becomes_a_question(monkeypatch):
+def test_passing_verdict_becomes_undecided_if_a_traffic_finding_contradicts_it(monkeypatch):
     with_rule(monkeypatch, "P23", judge=lambda _facts: ok("Fine."))
     report = report_of(recording_of(named("DeafBot")))
     assert report.results() == {"P23": "no verdict"}
     assert report.findings[0] in report.verdicts[0].cause
 
 
-def test_rule_without_requirements_is_only_advice(monkeypatch):
+def test_breaking_a_rule_that_the_assignment_does_not_require_is_graded_only_as_fragile(monkeypatch):
     with_rule(monkeypatch, "P2", demands=(), judge=lambda _facts: wrong("Too large."))
     assert verdicts_of(named(part=1))["P2"].result == "fragile"
 

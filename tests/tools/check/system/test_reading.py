@@ -30,7 +30,7 @@ def guesses(report):
 @pytest.mark.parametrize(
     "seed", marked([35, 44, 138, *range(repetitions(1))], nightly_unless_repeated("a further seed"), only=["44", "0"])
 )
-def test_false_guess_decides_no_rule_and_its_correction_restores_the_verdicts(seed):
+def test_misinterpreted_traffic_leaves_rules_undecided_until_it_is_corrected(seed):
     trials = list(false_guesses(seed))
     assert trials
     assert [trial for trial in trials if trial.decided or trial.unrestored] == []
@@ -48,7 +48,7 @@ def check(tmp_path, capsys):
     return run
 
 
-def test_suggested_correction_fixes_a_row_without_changing_the_record(check, tmp_path):
+def test_suggested_correction_fixes_a_misread_message_without_changing_the_recording(check, tmp_path):
     status, text = check("")
     offered = text[text.index("      [tap]\n") :].partition("\n\n")[0]
     assert (status, '= "copy"  # announcement' in offered) == (3, True)
@@ -74,14 +74,14 @@ def test_invalid_correction_gives_a_one_sentence_error_with_its_line(check, line
     assert (status, "check.toml:2: " in text, len(text.splitlines())) == (2, True, 1)
 
 
-def test_question_about_an_outage_shows_what_the_survivor_sent_and_printed():
+def test_undecided_failover_verdict_shows_the_surviving_servers_messages_and_logs():
     for verdict in (one for one in judge(misread_record()).verdicts if one.rule in ("P28", "P29")):
         assert verdict.cause.startswith(("server-2 ", "The coordinator, server-2, "))
         assert {one.sender for one in verdict.messages} == {line.split()[0] for line in verdict.lines} == {"server-1"}
 
 
 @pytest.mark.nightly("judges the record once more; CI has a correction of a student and of the teacher")
-def test_correction_of_the_group_is_marked_for_the_teacher():
+def test_corrections_submitted_by_students_are_flagged_for_the_teacher():
     record = msgspec.structs.replace(misread_record(), corrections=Corrections(election_topic="chefe"))
     group = GroupResults("g1", system=judge(record))
     assert (
@@ -91,7 +91,7 @@ def test_correction_of_the_group_is_marked_for_the_teacher():
 
 
 @pytest.mark.nightly("judges the record twice more; CI has a correction of a student and of the teacher")
-def test_correction_that_affects_the_experiments_requires_a_new_run():
+def test_correction_that_changes_which_faults_to_inject_requires_a_new_run():
     record = msgspec.structs.replace(misread_record(), actions=misread_record().actions[:1])
     rows = {row.key: "announcement" if "topic" in row.key else row.meaning for row in guesses(judge(record))}
     causes = {one.rule: one.cause for one in judge(record, teacher=Corrections.of_rows(rows)).verdicts}
@@ -120,7 +120,7 @@ def test_teachers_correction_persists_and_keeps_older_decisions(tmp_path):
     ("group", "row", "words"),
     [("g1", "kinds/peer/clokc", "no such row"), ("gone", "kinds/peer/clock", "no system check for a group")],
 )
-def test_unmatched_teacher_correction_reports_its_line_until_removed(tmp_path, group, row, words):
+def test_teacher_correction_that_matches_nothing_is_reported_until_it_is_removed(tmp_path, group, row, words):
     book = Gradebook(read_class(misread_class(tmp_path)), Outputs(folder=tmp_path, weights=read_weights(None)))
     add_decisions(book.path, [RowCorrection("g1", "kinds/peer/clock", "time"), RowCorrection(group, row, "time")])
     book.read()
@@ -131,7 +131,7 @@ def test_unmatched_teacher_correction_reports_its_line_until_removed(tmp_path, g
     assert list(book.unused()) == []
 
 
-def test_row_with_any_name_round_trips_and_an_invalid_meaning_reports_its_line(tmp_path):
+def test_saved_correction_round_trips_any_name_and_an_invalid_value_reports_its_line(tmp_path):
     path, name = tmp_path / "decisions.toml", 'peer/“a”  "\n\x7f\xa0é😀'
     add_decisions(path, [RowCorrection("g1", f"kinds/{name}", "")])
     assert read_row_corrections(path)["g1"].kinds == {name: ""}
@@ -140,7 +140,7 @@ def test_row_with_any_name_round_trips_and_an_invalid_meaning_reports_its_line(t
         read_row_corrections(path)
 
 
-def test_group_text_is_escaped_in_the_reading():
+def test_text_from_a_submission_is_html_escaped_in_its_report():
     class Markup:
         class Codec:
             def words(self):

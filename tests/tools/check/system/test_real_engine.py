@@ -17,7 +17,7 @@ from tests.tools.check.system.simulation import PROJECT
 
 
 @pytest.mark.timeout(900)
-def test_json_project_fails_only_that_requirement_and_can_be_rechecked_from_its_record(engine, tmp_path):
+def test_project_using_json_fails_only_the_serialization_rule_also_when_rechecked(engine, tmp_path):
     shutil.copytree(PROJECT, tmp_path / "group/src")
     (tmp_path / "group/src/.env").write_text("HABITS=json\n")
 
@@ -36,7 +36,7 @@ def test_json_project_fails_only_that_requirement_and_can_be_rechecked_from_its_
 
 @pytest.mark.timeout(600)
 @pytest.mark.nightly("a second run in containers; CI shifts replies in the simulated engine")
-def test_time_in_a_reply_is_shifted_on_a_connection_that_is_already_open(engine):
+def test_checker_can_shift_the_time_in_replies_on_an_already_open_connection(engine):
     recording = Recording(Record(edition=read_edition("2026")))
     with ProjectRun(engine, PROJECT, recording) as run, zmq.Context() as context, context.socket(zmq.REQ) as socket:
         socket.linger = 0

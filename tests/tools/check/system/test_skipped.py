@@ -17,7 +17,7 @@ def not_ok(verdicts):
     return {rule: verdict.result for rule, verdict in verdicts.items() if verdict.result != "ok"}
 
 
-def test_refusal_with_a_success_status_is_not_an_unstored_login():
+def test_login_refused_only_in_the_reply_text_is_not_reported_as_lost_data():
     class RefusesInText:
         class Server:
             def on_login(self, request):
@@ -26,7 +26,7 @@ def test_refusal_with_a_success_status_is_not_an_unstored_login():
     assert not_ok(verdicts_of(planted(RefusesInText, 1))) == {}
 
 
-def test_contradictory_reply_to_a_bot_is_a_question():
+def test_reply_mixing_success_and_error_words_leaves_the_login_rules_undecided():
     class ComplainsOfEveryLogin:
         class Server:
             def on_login(self, request):
@@ -60,7 +60,7 @@ def test_error_detection_ignores_names_and_negations(key, value, error):
     ("name", "is_refused", "result"),
     [("bot-3", False, "no verdict"), ("davi", True, "no verdict"), ("db", False, "ok")],
 )
-def test_silent_container_is_counted_and_is_a_question_if_it_may_be_a_bot(name, is_refused, result):
+def test_container_without_traffic_leaves_a_rule_undecided_if_it_may_be_a_bot(name, is_refused, result):
     class Stranded:
         class World:
             bots = ("bot-1", "bot-2", name)
@@ -85,7 +85,7 @@ def test_silent_container_is_counted_and_is_a_question_if_it_may_be_a_bot(name, 
     assert [verdicts[rule].result for rule in asked_under] == [result]
 
 
-def test_server_that_never_connects_is_a_question():
+def test_server_that_never_connects_leaves_the_verdict_undecided():
     class Stranded:
         class World:
             def start(self, name):
@@ -99,7 +99,7 @@ def test_server_that_never_connects_is_a_question():
 
 
 @pytest.mark.parametrize(("disguises", "own_files"), [(["OneFolder"], "no verdict"), ([], "ok")])
-def test_committed_channels_prove_neither_storage_nor_separate_files(disguises, own_files):
+def test_channels_shipped_with_the_submission_do_not_prove_that_storage_works(disguises, own_files):
     class CommittedChannels:
         class Server:
             def channels(self):
@@ -120,7 +120,7 @@ def sending(op, body_of):
     return OtherBody
 
 
-def test_bare_name_counts_as_a_winner_announcement():
+def test_publication_containing_only_a_server_name_counts_as_a_coordinator_announcement():
     record = recording_of(planted(sending("announce", lambda message: message["coordinator"].encode()), 4)).record
     report = judge(record)
     assert [report.results()[rule] for rule in ("P10", "P28", "P29", "P30")] == ["wrong", "ok", "ok", "ok"]
@@ -132,13 +132,13 @@ def test_bare_name_counts_as_a_winner_announcement():
 
 
 @pytest.mark.parametrize(("template", "result"), [("{text}", "wrong"), ("{user} disse {text}", "no verdict")])
-def test_publication_without_fields_does_not_pass(template, result):
+def test_plain_string_publication_does_not_pass_the_timestamp_and_clock_rules(template, result):
     verdicts = verdicts_of(planted(sending("post", lambda message: msgpack.packb(template.format(**message))), 3))
     assert [verdicts[rule].result for rule in ("P10", "P21")] == [result, result]
     assert "messages without a readable clock" in verdicts["P22"].cause
 
 
-def test_list_that_lacks_a_running_server_is_a_question():
+def test_reference_list_missing_a_running_server_leaves_the_verdict_undecided():
     class ShortMemory:
         class Reference:
             def is_alive(self, name):
@@ -158,11 +158,11 @@ def test_list_that_lacks_a_running_server_is_a_question():
         pytest.param(case_of(220, "second"), id="Protobuf that is also a MessagePack string"),
     ],
 )
-def test_correct_system_that_is_easily_misread_gets_no_question(case):
+def test_correct_but_easily_misread_project_passes_every_rule(case):
     assert not_ok(verdicts_of(case)) == {}
 
 
-def test_broker_and_proxy_without_a_server_give_one_question_with_the_cause():
+def test_project_without_a_recognisable_server_gets_one_verdict_explaining_the_cause():
     class ServersBind:
         class World:
             absent = ("proxy",)
@@ -188,7 +188,7 @@ def test_rule_about_field_names_says_that_it_ignores_values():
 
 
 @pytest.mark.parametrize(("bots", "result"), [(["bot-1"], "ok"), (["bot-1", "bot-2"], "no verdict")])
-def test_bots_whose_request_died_with_the_server_are_counted(bots, result):
+def test_verdict_lists_the_bots_whose_request_was_lost_in_a_server_crash(bots, result):
     class WaitsForEver:
         class World:
             def on_kill(self, name):

@@ -96,7 +96,7 @@ def test_system_with_one_defect_breaks_that_rule_and_no_other(habits, how, rule)
 
 
 @further
-def test_servers_that_rely_on_the_reference_fail_the_sync_election_and_announcement_rules():
+def test_delegating_elections_to_the_reference_fails_the_sync_election_and_announcement_rules():
     results = not_ok(recorded("reference-elects", part=4, servers=3))
     assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
 
@@ -116,7 +116,7 @@ def test_unspecified_or_unobservable_behaviour_does_not_fail(habits, how, expect
 
 
 @further
-def test_time_requests_that_begin_after_the_kill_need_a_second_try():
+def test_clock_sync_that_starts_only_after_a_failover_needs_a_second_test_to_pass():
     record = recorded("late-sync", part=4)
     assert judge(record).results()["P27"] == "ok"
     first_try = msgspec.structs.replace(record, actions=record.actions[:2])
@@ -131,18 +131,18 @@ def test_reference_that_echoes_the_clock_fails_both_lamport_rules():
 
 @further
 @pytest.mark.parametrize("habits", ["split-start", "split-start unheard"])
-def test_missed_first_announcements_do_not_change_the_verdicts(habits):
+def test_missing_coordinator_announcement_at_startup_gets_a_remark_but_still_passes(habits):
     record = recorded(habits, part=4)
     assert not_ok(record) == {}
     assert "No coordinator was active after startup" in " ".join(judge(record).remarks)
 
 
 @further
-def test_missed_rejoin_counts_even_if_a_later_one_succeeds():
+def test_failed_rejoin_is_graded_fragile_even_if_a_later_one_succeeds():
     assert not_ok(recorded("split-start first-return-lost", part=4)) == {"P30": "fragile"}
 
 
-def test_server_that_loses_all_early_messages_but_stores_later_ones_is_fragile():
+def test_server_that_loses_early_messages_but_stores_later_ones_is_graded_fragile():
     assert not_ok(recorded("loses-early-marks", part=2)) == {"P20": "fragile"}
 
 
@@ -152,7 +152,7 @@ def test_election_gets_no_verdict_if_no_server_can_announce_its_result():
 
 
 @further
-def test_announcing_at_every_start_earns_no_credit_for_checker_restarts():
+def test_server_that_announces_itself_at_every_start_gets_no_credit_for_elections():
     record = recorded("usurps no-catch-up", part=4)
     assert sum(act.kind == "kill" for act in record.actions) == 2
     results = not_ok(record)
@@ -160,7 +160,7 @@ def test_announcing_at_every_start_earns_no_credit_for_checker_restarts():
 
 
 @further
-def test_advice_for_servers_that_never_request_the_time_names_the_announced_coordinator():
+def test_failed_clock_sync_verdict_lists_the_servers_that_claimed_to_be_coordinator():
     record = recorded("usurps no-catch-up", part=4, servers=3)
     verdict = next(one for one in judge(record).verdicts if one.rule == "P27")
     assert verdict.result == "wrong"
@@ -168,13 +168,13 @@ def test_advice_for_servers_that_never_request_the_time_names_the_announced_coor
 
 
 @further
-def test_slow_engine_changes_no_verdict():
+def test_slow_container_engine_does_not_change_any_verdict():
     record = recorded("no-catch-up busy-engine")
     assert record.disk_scans[-1].time - record.actions[0].time > SECONDS_MAX
     assert not_ok(record) == not_ok(recorded("no-catch-up"))
 
 
-def test_first_cause_is_named_even_if_its_rule_comes_later():
+def test_blocked_rule_points_to_its_root_cause_even_if_that_rule_has_a_higher_number():
     verdicts = judge(recorded("envelope server-flat refuses-channel creates-nothing", **OLD, part=1)).verdicts
     assert [(one.result, one.needs) for one in verdicts if one.rule == "P6"] == [("not reached", ("P8",))]
 
@@ -186,14 +186,14 @@ def test_report_shows_the_impact_of_a_partition():
     assert lacking == accepted > 0
 
 
-def test_group_page_shows_its_language_and_the_impact_of_a_partition():
+def test_group_report_declares_its_language_and_shows_the_impact_of_a_partition():
     page = group_page(GroupResults("g1", system=judge(recorded(""))))
     assert '<html lang="en">' in page
     assert "<h2>Beyond the assignment (not graded)</h2>" in page
     assert "While cut off from the other servers" in page
 
 
-def test_missing_reference_raises_no_questions_about_its_list_or_heartbeats():
+def test_project_without_a_reference_fails_exactly_the_three_reference_rules():
     results = not_ok(recorded("no-reference", part=3))
     assert results == {"P24": "wrong", "P25": "wrong", "P26": "wrong"}
 
@@ -208,7 +208,7 @@ def test_failed_verdict_includes_its_requirement_messages_and_time():
     assert 0 < reply.time <= request.time <= other_request.time == verdict.time
 
 
-def test_record_can_be_rechecked_for_an_earlier_part_but_not_a_later_one():
+def test_recording_can_be_regraded_for_an_earlier_assignment_part_but_not_a_later_one():
     record = recorded("bot-deaf-clock", part=3)
     assert set(judge(record, small_edition(part=2)).results().values()) == {"ok"}
     later = judge(record, small_edition()).results()
@@ -221,6 +221,6 @@ def test_missing_messages_prove_nothing_if_the_capture_is_incomplete():
     assert judge(cut_short(record, 0.05)).results()["P26"] in ("no verdict", "not reached")
 
 
-def test_system_of_the_other_edition_gets_a_hint():
+def test_project_written_for_another_years_assignment_gets_an_edition_hint():
     record = recorded("envelope", **OLD)
     assert "--edition 2025" in " ".join(judge(record, read_edition("2026", 1)).remarks)

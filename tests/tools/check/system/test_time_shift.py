@@ -26,14 +26,14 @@ def p27(report):
         ("ignores-time no-nftables", "ok", "did not test"),
     ],
 )
-def test_shifted_reply_shows_whether_a_follower_corrects_its_clock_and_changes_no_other_rule(habits, result, words):
+def test_checker_tests_clock_sync_by_shifting_a_time_reply_without_affecting_other_rules(habits, result, words):
     report = judge(recorded(habits, part=4))
     assert (p27(report).result, words in p27(report).cause) == (result, True)
     assert {one.result for one in report.verdicts if one.rule != "P27"} == {"ok"}
 
 
 @pytest.mark.parametrize("disguises", [(), ("Protobuf",), ("Pickle",), ("OneString",)])
-def test_whole_seconds_in_another_time_zone_are_shifted_in_each_format(disguises):
+def test_checker_can_shift_integer_timestamps_from_another_time_zone(disguises):
     class LocalSeconds:
         class Program:
             def timestamp(self):
@@ -51,7 +51,7 @@ def test_follower_whose_clock_was_always_ahead_does_not_count_as_synchronized():
     assert "server-1 did not follow" in p27(report_of(recording_of(planted(Ahead, 4)))).cause
 
 
-def test_reply_with_an_unshiftable_time_is_inconclusive():
+def test_clock_adjustment_is_not_tested_if_the_time_in_a_reply_cannot_be_shifted():
     class TellsTheTimeOfDay:
         class Server:
             def on_clock(self, request):
