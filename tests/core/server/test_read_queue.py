@@ -54,6 +54,18 @@ def test_write_is_served_ahead_of_a_hundred_queued_reads_without_dropping_any(ch
     assert chat_server.node.deadline() > chat_server.time.now
 
 
+def test_restarted_server_postpones_its_scan_for_active_users_until_a_crowd_has_left(chat_server):
+    chat_server.wait(2.0)  # until the tables are on disk, so that the restart applies nothing again
+    chat_server.start()
+    chat_server.wait(1.0)
+    overview = request("places", user="bia")
+    send(chat_server, *[("phone", overview)] * 3)
+    assert [data.get("active_partial") for _sender, data in replies(chat_server, turns=5)] == [True] * 3
+    assert chat_server.ask(overview).get("active_partial")
+    chat_server.wait(read_queue.HURRY_SECONDS + 0.1)
+    assert "active_partial" not in chat_server.ask(overview)
+
+
 def test_flood_of_writes_does_not_starve_reads(chat_server):
     send(chat_server, *[("reader", HISTORY)] * 6)
     for _ in range(5):

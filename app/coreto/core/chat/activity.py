@@ -21,8 +21,9 @@ REMEMBERED_MAX = 10_000
 """Maximum users in memory. Above that, the half that was active least recently is forgotten."""
 BACKFILL_WORK_MAX = 30_000
 """Maximum work that one request spends on the older log. The unit is `ITEM_COST`."""
-HURRIED_WORK_MAX = 3_000
-"""The same while other reads are waiting."""
+HURRIED_ENTRIES_MAX = 32
+"""Maximum older entries that one request reads while the server is busy with reads. A class that logs in sends a
+hundred requests at once, and each entry may need a query."""
 
 
 class Activity:
@@ -62,8 +63,11 @@ class Activity:
 
     def _backfill(self, log: ReplicatedLog, now: float) -> None:
         meter = self._meter
-        work_limit = meter.seconds + ITEM_COST * (HURRIED_WORK_MAX if meter.is_hurried else BACKFILL_WORK_MAX)
-        for index, entry in EntryReader(log, meter).entries(range(self._backfill_index, 0, -1)):
+        work_limit = meter.seconds + ITEM_COST * BACKFILL_WORK_MAX
+        indexes = range(self._backfill_index, 0, -1)
+        if meter.is_hurried:
+            indexes = indexes[:HURRIED_ENTRIES_MAX]
+        for index, entry in EntryReader(log, meter).entries(indexes):
             if isinstance(entry.body, Command) and entry.body.user not in self._last_writes:
                 self.record(index, entry.time, entry.body)
             self._backfill_index = index - 1 if _is_recent(entry.time, now) else 0

@@ -29,4 +29,4 @@ class WorkMeter:
     def __init__(self) -> None:
         self.seconds = 0.0
         self.is_hurried = False
-        """Whether other reads are waiting, so that optional work should be kept short."""
+        """Whether reads have just been waiting for each other, so that optional work should be kept short."""

@@ -30,6 +30,8 @@ READ_SHARE = 0.1
 SLOW_DISK_SLICE_MAX = 0.05
 """With a slow disk, the next turn may be a whole sync away, so a slice is at least `READ_SHARE` of one, up to this."""
 PAUSE_SECONDS_MAX = 0.1
+HURRY_SECONDS = 1.0
+"""Reads skip optional work for this long after two were queued together, because a crowd's reads come in waves."""
 
 
 class _Sender(msgspec.Struct):
@@ -48,6 +50,7 @@ class ReadQueue:
         self._seconds_left = SLICE_SECONDS_MIN
         """What remains of this turn's slice; negative after an overrun."""
         self._paused_until = -inf
+        self._hurried_until = -inf
         self.is_cpu_contended = False
         """Set by the driver while another role in its process is busy. Reads then wait until a full slice is due."""
         self.seconds_spent = 0.0
@@ -95,7 +98,9 @@ class ReadQueue:
             return
         while self._queue.size and self._seconds_left > 0:
             work_before = self._work.seconds
-            self._work.is_hurried = self._queue.size > 1
+            if self._queue.size > 1:
+                self._hurried_until = now + HURRY_SECONDS
+            self._work.is_hurried = now < self._hurried_until
             yield self._uncount(self._queue.pop())
             cost = REQUEST_COST + self._work.seconds - work_before
             self._seconds_left -= cost
