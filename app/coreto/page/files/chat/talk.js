@@ -97,7 +97,7 @@ export class Talk {
     followLogouts(this);
     if (this.inputs.interrupted) {
       // One of them may have been a /join.
-      this.drafts.move(keptInTab("place"), "");
+      this.drafts.move(keptInTab("wasConcealed") ? FOR_CONCEALED : keptInTab("place"), "");
       this.drafts.restore("", this.inputs.interrupted);
       keepInTab("place", CLOSED);
     }
@@ -111,6 +111,7 @@ export class Talk {
   /** @param {Partial<Talk>} changes */
   change(changes = {}) {
     Object.assign(this, changes);
+    if ("concealed" in changes) keepInTab("wasConcealed", this.concealed && "yes");
     this.stretch.heldAt = this.place === HOME && this.pinned?.isLast ? this.pinned.index : Infinity;
     this.version += 1;
     this.draw();
