@@ -1,5 +1,6 @@
 """Pasting, code and logging out, in a real browser."""
 
+import itertools
 import json
 
 import pytest
@@ -7,6 +8,7 @@ from playwright.sync_api import expect
 
 from coreto import Client
 from tests.support.classroom import PROJECTOR, taught_cluster, windows
+from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(600)]
 EDITOR = ".chat-composer textarea"
@@ -156,6 +158,45 @@ def test_text_typed_during_a_slow_join_goes_to_the_new_conversation(browser, roo
         rui.is_in("@ eva")
         rui.say("hello")
         assert rui.texts() == ["only for eva", "hello"]
+
+
+DELAY_REQUESTS = """
+    const real = globalThis.fetch;
+    globalThis.fetch = async (path, options) => {
+        const isForInput = path.startsWith("chat/") && !/history|places|mark/.test(path);
+        if (isForInput && --globalThis.requestsUntilDelay === 0) await new Promise((go) => (globalThis.release = go));
+        return real(path, options);
+    };
+    undefined"""
+
+
+def test_tapped_conversation_overrides_a_typed_join_whichever_request_is_slow(browser, room):
+    cluster, phones = room
+    with windows(browser) as window, Client(cluster.broker) as client:
+        for user in ("eva", "Bia Souza"):
+            client.login(user)
+        noa = window(phones).enter_unprotected("noa")
+        noa.type("/join @eva")
+        noa.is_in("@ eva")
+        page = noa.page
+        page.evaluate(DELAY_REQUESTS)
+        lines = ["/join Geral", "/join @Bia Souza", "/history @Bia Souza", "/join geral\n/history geral"]
+        for line, is_closed in itertools.product(lines, (False, True)):
+            for number in itertools.count(1):
+                noa.open("@eva")
+                if is_closed:
+                    noa.type("/jion geral")
+                wait_until(lambda: page.evaluate("!sessionStorage.inputs"), "the editor's inputs have run")
+                page.evaluate("number => { requestsUntilDelay = number; release = null }", number)
+                noa.type(line)
+                wait_until(lambda: page.evaluate("!!release || !sessionStorage.inputs"), "a request is delayed")
+                if not page.evaluate("(requestsUntilDelay = 0, !!release)"):
+                    assert number > 1
+                    break
+                noa.open("@eva")
+                page.evaluate("release()")
+                wait_until(lambda: page.evaluate("!sessionStorage.inputs"), "the input has run")
+                assert page.inner_text(".chat-heading h1") == "@ eva", (line, is_closed, number)
 
 
 def test_phone_can_type_newlines_and_accepting_a_suggestion_does_not_send(browser, room):

@@ -12,6 +12,9 @@ FRESH_SECONDS = 60
 PAST_FAILURES = [
     ("teacher", "choose @bia; draft; other_tab; send; choose @bia; send; reload; send"),
     ("teacher", "choose red; draft; delete red; choose @bia; other_tab; choose @bia; send"),
+    ("teacher", "choose @bia; network; other_tab; join geral; choose @bia; network; send"),
+    ("teacher", "choose @bia; other_tab; network; message; draft; reload"),
+    ("phone", "slip typo; network; join geral; choose @bia; network; send"),
     ("phone", "refused_switch; choose geral; network; join @bia; draft; choose blue; network; choose geral; send"),
     ("prompt", "refused_switch; choose red; delete red; send; choose geral; network; send; logout"),
     ("prompt", "choose @bia; slip typo; send; slip nobody; send"),

@@ -90,18 +90,21 @@ async function writeElsewhere(talk, place, text) {
 /**
  * Carry out a line that was typed for the conversation `place`; return false if it was not understood. A command that
  * changes the conversation is awaited. With `waits`, so is any other, and the result is also false if it failed.
+ * `touches` is the count from when the line began to run. A later touch overrides the line's choice of conversation.
  * @param {Talk} talk @param {string} place @param {string} line
  */
-export async function runLine(talk, place, line, waits = false) {
+export async function runLine(talk, place, line, waits = false, touches = talk.inputs.touches) {
   const { user } = talk;
-  const { touches } = talk.inputs;
   const isOverridden = () => talk.inputs.touches !== touches;
   const parsed = await talk.attempt("read", { line });
   const { command, is_chat: isChat } = parsed;
   const mayHaveSpacedName = command === "message" || BEGINS_WITH_PERSON.test(line);
   const spaced = mayHaveSpacedName && !parsed.code ? await talk.ask("readings", { line }) : {};
   if (talk.user !== user) return false;
-  if (spaced.readings?.length) return runReading(talk, place, spaced);
+  if (spaced.readings?.length) {
+    const isMoot = CHOOSING.includes(spaced.readings[0].command) && isOverridden();
+    return isMoot || runReading(talk, place, spaced);
+  }
   if (parsed.error || spaced.error) {
     // Without an answer, nobody knows what the line was. A parser's error after `/msg Bia Souza` means that it has no text.
     const wasChoice = parsed.error ? (parsed.tries_to_open ?? true) : CHOOSING.includes(command) || !spaced.code;

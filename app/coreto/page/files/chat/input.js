@@ -57,7 +57,7 @@ async function runInput(talk, place, text) {
   };
   /** Open a conversation, and then `act` there. @param {string} other @param {() => unknown} act */
   const inConversation = async (other, act) => ((await talk.open(other)) ? act() : restore(text));
-  const runWhole = async () => (await runItem(talk, place, text)) || restore(text);
+  const runWhole = async (since = talk.inputs.touches) => (await runItem(talk, place, text, since)) || restore(text);
   const sendHere = { label: words.sendWhole(titleOf(place)), act: () => void talk.write(place, unescaped(text)) };
 
   if (!place && (await writesHere(talk, text))) {
@@ -78,7 +78,7 @@ async function runInput(talk, place, text) {
     return ask([{ ...sendHere, act }], words.looksDirect);
   }
   const lines = text.split("\n");
-  if (lines.length === 1 || !lines.some(isCommand)) return runWhole();
+  if (lines.length === 1 || !lines.some(isCommand)) return runWhole(touches);
 
   const {
     error,
@@ -89,8 +89,9 @@ async function runInput(talk, place, text) {
   } = await talk.attempt("split", { line: text });
   if (error || talk.user !== user) return restore(text);
   const runEach = async () => restore((await runList(talk, items)).join("\n"));
-  if (talk.destination !== place && kind !== "single") return restore(text);
-  if (kind !== "ambiguous") return kind === "list" ? runEach() : runWhole();
+  const isOverridden = talk.destination !== place || talk.inputs.touches !== touches;
+  if (isOverridden && kind !== "single") return restore(text);
+  if (kind !== "ambiguous") return kind === "list" ? runEach() : runWhole(touches);
   const asOneText = hasTextCommand ? { label: words.keepTogether(lines[0]), act: runWhole } : sendHere;
   const asList = { label: items.every(isCommand) ? words.runEach : words.runAndSend, act: runEach };
   return ask(opensConversation || (!place && !hasTextCommand) ? [asList] : [asOneText, asList]);
@@ -113,9 +114,12 @@ async function mayBeUser(talk, firstName) {
   return users?.some((name) => folded(name).split(" ")[0] === firstName) ?? true;
 }
 
-/** @param {Talk} talk @param {string} place @param {string} item @returns {Promise<boolean>} false if it failed */
-async function runItem(talk, place, item, isInList = false) {
-  if (isCommand(item)) return runLine(talk, place, item, isInList);
+/**
+ * @param {Talk} talk @param {string} place @param {string} item @param {number} touches see `runLine`
+ * @returns {Promise<boolean>} false if it failed
+ */
+async function runItem(talk, place, item, touches, isInList = false) {
+  if (isCommand(item)) return runLine(talk, place, item, isInList, touches);
   if (!place) return false;
   talk.write(place, unescaped(item));
   return true;
@@ -131,7 +135,7 @@ async function runList(talk, items) {
   for (const [index, item] of items.entries()) {
     if (talk.user !== user) [user, touches] = [talk.user, talk.inputs.touches]; // after a /login in this list
     const mayGoOn = user && talk.inputs.touches === touches && !talk.outbox.isFull;
-    if (!mayGoOn || !(await runItem(talk, talk.destination, trimmed(item), true))) {
+    if (!mayGoOn || !(await runItem(talk, talk.destination, trimmed(item), touches, true))) {
       return items.slice(index);
     }
     if (["whom", "confirm", "logout"].includes(talk.sheet?.kind ?? "")) return items.slice(index + 1);
