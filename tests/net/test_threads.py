@@ -37,7 +37,7 @@ def test_closed_group_has_stopped_and_joined_its_threads():
     assert late == []
 
 
-@pytest.mark.expects_crash("ExceptionGroup")
+@pytest.mark.expects_crash("FileNotFoundError")
 def test_crash_report_has_the_log_path_and_every_cause_but_no_user_data(log):
     failures, secret = [], "a private message"
     with ThreadGroup(failures.append) as group:

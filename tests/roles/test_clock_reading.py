@@ -16,6 +16,7 @@ class OneQuestion:
     peers = SimpleNamespace(read_disconnects=lambda _ready: ())
     publisher = SimpleNamespace(reaches_proxy=lambda _now: True, unnoticed_seconds=0.0)
     sockets = ("port",)
+    turn_taker = SimpleNamespace(is_contended=False)
 
     def __init__(self) -> None:
         self.arrived = 0.0
@@ -39,7 +40,7 @@ class Listening:
 
     settings, has_effects, unfinished = DEFAULTS, False, False
     log = SimpleNamespace(voters=())
-    requests = SimpleNamespace(read_count=0)
+    requests = SimpleNamespace(read_queue=SimpleNamespace())
 
     def __init__(self) -> None:
         self.heard_at = 0.0
