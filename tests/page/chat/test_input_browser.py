@@ -170,7 +170,21 @@ DELAY_REQUESTS = """
     undefined"""
 
 
-def test_tapped_conversation_overrides_a_typed_join_whichever_request_is_slow(browser, room):
+SWITCHING_LINES = ["/join Geral", "/join @Bia Souza", "/history @Bia Souza", "/join geral\n/history geral"]
+
+
+@pytest.mark.parametrize(
+    "cases",
+    [
+        [("/history @Bia Souza", False)],
+        pytest.param(
+            list(itertools.product(SWITCHING_LINES, (False, True))),
+            marks=pytest.mark.nightly("further commands, also with no conversation open"),
+        ),
+    ],
+    ids=["one command", "every command"],
+)
+def test_tapped_conversation_overrides_a_typed_join_whichever_request_is_slow(browser, room, cases):
     cluster, phones = room
     with windows(browser) as window, Client(cluster.broker) as client:
         for user in ("eva", "Bia Souza"):
@@ -180,8 +194,7 @@ def test_tapped_conversation_overrides_a_typed_join_whichever_request_is_slow(br
         noa.is_in("@ eva")
         page = noa.page
         page.evaluate(DELAY_REQUESTS)
-        lines = ["/join Geral", "/join @Bia Souza", "/history @Bia Souza", "/join geral\n/history geral"]
-        for line, is_closed in itertools.product(lines, (False, True)):
+        for line, is_closed in cases:
             for number in itertools.count(1):
                 noa.open("@eva")
                 if is_closed:
