@@ -72,6 +72,7 @@ analysis = Analysis(
     hiddenimports=[
         *collect_submodules("coreto"),  # commands are named in the parser, not imported
         *STANDARD_MODULES,  # for the learner's solutions to the exercises
+        *(name for module in STANDARD_MODULES for name in collect_submodules(module)),  # such as logging.config
     ],
     excludes=UNNEEDED,
     noarchive=False,

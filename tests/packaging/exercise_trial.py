@@ -1,7 +1,9 @@
 """What every standalone executable must do with a learner's files."""
 
+import importlib
 import json
 import os
+import pkgutil
 import subprocess
 import sys
 import zipfile
@@ -19,6 +21,14 @@ EDITS = {
     "builtin.py": "import itertools; sum(itertools.count())",
     "memory.py": "self.log = [bytearray(10**7) for _ in range(300)]",
 }
+
+
+def allowed_modules():
+    """Yield the modules that a solution may import, with their public submodules."""
+    for name in STANDARD_MODULES:
+        yield name
+        submodules = pkgutil.walk_packages(getattr(importlib.import_module(name), "__path__", []), f"{name}.")
+        yield from (submodule.name for submodule in submodules if "._" not in submodule.name)
 
 
 def try_exercises(run, folder):
@@ -55,7 +65,8 @@ def try_exercises(run, folder):
     (folder / "abd.py").write_bytes((ROOT / "tests/exercises/key_value_node.py").read_bytes())
     assert "No failure" in run("simulate", "abd.py", "--exercise", "store.py", "--seeds", "0-1")
 
-    uses = f"import {', '.join(STANDARD_MODULES)}\nhmac.digest(b'k', b'm', 'sha256'); decimal.Decimal(1)\n"
+    uses = f"import {', '.join(allowed_modules())}\nhmac.digest(b'k', b'm', 'sha256'); decimal.Decimal(1)\n"
+    uses += "logging.config.dictConfig({'version': 1})\n"
     write_files({**TEACHER, **STUDENT, "second.py": uses + STUDENT["second.py"]}, folder)
     output = run("simulate", "second.py", "--exercise", "task.py", "--seeds", "0-3", "--gradescope", "results.json")
     assert json.loads((folder / "results.json").read_text("utf-8"))["score"] == 2, output
