@@ -11,6 +11,7 @@ from PyInstaller.utils.hooks import collect_data_files, collect_submodules
 HERE = Path(SPECPATH)
 sys.path.insert(0, str(HERE))
 
+import glibc
 import licences
 from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.exercises.workers.worker_process import PACKAGED_NAME
@@ -89,7 +90,7 @@ def without_symbols(entries):
 
 def is_plain(name):
     """Whether it is as the linker made it; `strip` damages those of pyzmq, whose names were changed afterwards."""
-    return not name.startswith(("pyzmq.libs", "zmq", "lib")) or name.startswith("libpython")
+    return not name.startswith(("pyzmq.libs", "zmq", "lib")) or name.startswith(("libpython", "libstdc++", "libgcc_s"))
 
 
 def stripped(name, source):
@@ -99,6 +100,7 @@ def stripped(name, source):
     return str(target)
 
 
+analysis.binaries = [(name, glibc.portable_source(name, source), kind) for name, source, kind in analysis.binaries]
 licences.gather(WORK / "LICENCES.txt", (source for _name, source, _kind in analysis.binaries))
 analysis.datas.append(("LICENCES.txt", str(WORK / "LICENCES.txt"), "DATA"))
 analysis.binaries = without_symbols(analysis.binaries)

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import json
 import re
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator
 from importlib.metadata import Distribution, PackageNotFoundError, distribution
 from pathlib import Path
+from typing import Any
 
 ROOTS = ("coreto", "pyinstaller")
 """Ourselves with everything we require, and what puts its boot program in front of us."""
 ONLY_BUILDS = frozenset({"altgraph", "pyinstaller-hooks-contrib", "setuptools", "packaging"})
 """What only PyInstaller needs, to build."""
 NAMES = re.compile(r"(licen[cs]e|copying|notice)", re.IGNORECASE)
+GPL_3 = re.compile(r"\s*GNU GENERAL PUBLIC LICENSE\s+Version 3")
+PUBLIC_DOMAIN = "blessing"
+"""The SPDX name of SQLite's terms, for which conda has no file."""
 
 
 class LicenceError(Exception):
@@ -21,8 +26,11 @@ class LicenceError(Exception):
 
 
 def gather(target: Path, libraries: Iterable[str]) -> None:
-    """Write the licences of the packages, of Python, and of `libraries`, paths of the system's own."""
-    sections = [*of_packages(), ("Python", of_python()), *of_libraries(libraries)]
+    """Write the licences of the packages, of Python, and of `libraries`, the paths of the bundled binaries."""
+    paths = list(libraries)
+    sections = [*of_packages(), ("Python", of_python()), *of_libraries(paths)]
+    if sys.platform == "linux":
+        sections += of_conda_libraries(paths, Path(sys.base_prefix))
     line = "=" * 80
     target.write_text("\n".join(f"{line}\n{name}\n{line}\n\n{text.strip()}\n" for name, text in sections), "utf-8")
 
@@ -70,6 +78,39 @@ def of_python() -> str:
         if place.is_file():
             return place.read_text("utf-8")
     raise LicenceError(f"Python comes without a licence file: none of {', '.join(map(str, places))}")
+
+
+def of_conda_libraries(libraries: Iterable[str], prefix: Path) -> Iterator[tuple[str, str]]:
+    """Yield the licences of the libraries that conda has installed in `prefix`."""
+    bundled = {Path(library).resolve() for library in libraries}
+    records = [json.loads(file.read_bytes()) for file in sorted(prefix.glob("conda-meta/*.json"))]
+    for record in records:
+        if record["name"] in ("python", "libpython"):  # see `of_python`
+            continue
+        if bundled.isdisjoint(prefix.resolve() / file for file in record["files"]):
+            continue
+        texts = conda_texts(record, prefix)
+        if not texts and record["license"] != PUBLIC_DOMAIN:
+            raise LicenceError(f"conda's cache no longer has the licence of {record['name']}: delete {prefix}")
+        if record["license"].startswith("GPL-3.0"):  # GCC's libraries come with only their exception to it
+            texts.append(gpl_3(records, prefix))
+        yield f"{record['name']} {record['version']}", "\n\n".join([f"Licence: {record['license']}", *texts])
+
+
+def conda_texts(record: dict[str, Any], prefix: Path) -> list[str]:
+    """Return the licence files of a conda package. Most are not installed, but stay in conda's cache."""
+    installed = [prefix / file for file in record["files"] if file.startswith("share/licenses/")]
+    cached = sorted(Path(record["link"]["source"], "info", "licenses").rglob("*"))
+    return [file.read_text("utf-8", "replace") for file in (*installed, *cached) if file.is_file()]
+
+
+def gpl_3(records: Iterable[dict[str, Any]], prefix: Path) -> str:
+    """Return the text of the GPL 3, from any conda package that has it, such as readline."""
+    for record in records:
+        for text in conda_texts(record, prefix):
+            if GPL_3.match(text):
+                return text
+    raise LicenceError(f"conda's cache no longer has the text of the GPL 3: delete {prefix}")
 
 
 def of_libraries(libraries: Iterable[str]) -> Iterator[tuple[str, str]]:

@@ -13,6 +13,7 @@ import venv
 import zlib
 from pathlib import Path
 
+import glibc
 import windows
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -49,16 +50,20 @@ def prepare() -> Path:
     home = WORK / "venv-{}.{}".format(*sys.version_info)
     inside = home / ("Scripts/python.exe" if os.name == "nt" else "bin/python")
     stamp = home / "installed"
-    wanted = str(zlib.crc32(b"".join((ROOT / name).read_bytes() for name in DESCRIBES)))
+    checksum = zlib.crc32(b"".join((ROOT / name).read_bytes() for name in DESCRIBES))
+    wanted = f"{checksum} {sys.base_prefix} {glibc.FLOOR}"
     # What was deleted from the package must not come back from an earlier build.
     shutil.rmtree(ROOT / ".cache" / "build", ignore_errors=True)
     install = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check")
-    if stamp.exists() and stamp.read_text() == wanted:
+    if stamp.exists() and stamp.read_text("utf-8") == wanted:
         run(inside, *install, "--no-deps", "--force-reinstall", ".")
     else:
         venv.create(home, clear=True, with_pip=True)
+        if glibc.is_portable_python():
+            packages = home / "lib" / "python{}.{}".format(*sys.version_info) / "site-packages"
+            (packages / "_manylinux.py").write_text(glibc.WHEEL_POLICY, "utf-8")
         run(inside, *install, "--prefer-binary", ".[build]")
-        stamp.write_text(wanted)
+        stamp.write_text(wanted, "utf-8")
     return inside
 
 

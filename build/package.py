@@ -15,6 +15,7 @@ from pathlib import Path
 
 import archive
 import clean_root
+import glibc
 import icon
 import trial
 
@@ -42,6 +43,7 @@ def main() -> int:
     archive.forget(dist, VERSION)
     try:
         results = build(dist)
+        requirement = check_glibc(WORK / "made") if sys.platform == "linux" else ""
         programs = {
             kind: trial.unpack(result, WORK / "trial" / trial.DESKTOP / kind) for kind, result in results.items()
         }
@@ -56,6 +58,8 @@ def main() -> int:
         return 1
     for kind, result in results.items():
         print(f"{kind:<7} {result.stat().st_size / MEBIBYTE:5.1f} MiB  {result}")
+    if requirement:
+        print(requirement)
     if options.measure:
         for kind, program in programs.items():
             print(f"{kind:<7} {trial.measure(program)}", flush=True)
@@ -90,6 +94,19 @@ def build(dist: Path) -> dict[str, Path]:
         "folder": archive.keep(made / "coreto.zip", dist, VERSION),
         "file": archive.keep(file, dist, VERSION),
     }
+
+
+def check_glibc(made: Path) -> str:
+    """Return a sentence about the glibc that the built files need. Raise `TrialError` if a build that should be
+    portable is not. The single file holds the same binaries as the folder."""
+    needed, too_new = glibc.measure(made.rglob("*"))
+    requirement = f"The programs need glibc {glibc.as_text(needed)} or newer."
+    if not too_new:
+        return requirement
+    problem = f"{requirement} These files don't run on {glibc.as_text(glibc.FLOOR)}: {', '.join(too_new)}."
+    if glibc.is_portable_python() and not os.environ.get("PYTHON"):
+        raise trial.TrialError(problem)
+    return f"{problem} To support older systems, install micromamba, and build without setting PYTHON."
 
 
 def complete(folder: Path) -> None:

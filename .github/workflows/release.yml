@@ -48,7 +48,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          # A program needs the C library of the system that built it, or a newer one. AlmaLinux 8 has glibc 2.28.
+          # The build tries its programs, and AlmaLinux 8 has the oldest supported glibc, 2.28.
           - { system: ubuntu-24.04, container: "almalinux:8" }
           - { system: windows-latest }
           - { system: macos-latest }

@@ -1,6 +1,7 @@
 """Parts of the build without PyInstaller: archives, the icon, and licences."""
 
 import hashlib
+import json
 import os
 import re
 import shutil
@@ -13,9 +14,11 @@ from pathlib import Path
 import pytest
 
 import archive
+import glibc
 import icon
 import licences
 import package
+from tests.support.tools import needs
 
 pytestmark = pytest.mark.processes
 
@@ -110,6 +113,42 @@ def test_package_contains_the_licences_of_all_dependencies(tmp_path):
     assert "Mozilla Public License" in text, "ZeroMQ's own"
     assert "PYTHON SOFTWARE FOUNDATION LICENSE" in text
     assert "pytest" not in text
+
+
+def install_conda_package(prefix, name, licence, cached_text):
+    cache = prefix / "cache" / name
+    if cached_text:
+        (cache / "info/licenses").mkdir(parents=True)
+        (cache / "info/licenses/COPYING").write_text(cached_text)
+    record = {"name": name, "version": "1", "license": licence, "files": [f"lib/{name}.so"]}
+    (prefix / "conda-meta").mkdir(exist_ok=True)
+    (prefix / "conda-meta" / f"{name}.json").write_text(json.dumps(record | {"link": {"source": str(cache)}}))
+    return str(prefix / "lib" / f"{name}.so")
+
+
+def test_bundled_conda_library_brings_its_licence_and_the_gpl_that_it_amends(tmp_path):
+    install_conda_package(tmp_path, "readline", "GPL-3.0-only", "GNU GENERAL PUBLIC LICENSE\n Version 3, in full")
+    library = install_conda_package(tmp_path, "libstdcxx", "GPL-3.0-only WITH GCC-exception-3.1", "The exception")
+    ((name, text),) = licences.of_conda_libraries([library], tmp_path)
+    assert name == "libstdcxx 1"
+    assert "The exception" in text
+    assert "Version 3, in full" in text
+
+
+def test_bundled_conda_library_without_a_licence_stops_the_build(tmp_path):
+    library = install_conda_package(tmp_path, "libffi", "MIT", "")
+    with pytest.raises(licences.LicenceError, match="libffi"):
+        list(licences.of_conda_libraries([library], tmp_path))
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has glibc")
+@needs("gcc", "readelf")
+def test_needed_glibc_is_measured_from_the_binaries(tmp_path):
+    (tmp_path / "old.c").write_text("int getpid(void); int f(void) { return getpid(); }")
+    (tmp_path / "new.c").write_text("int gettid(void); int f(void) { return gettid(); }")  # since glibc 2.30
+    for name in ("old", "new"):
+        subprocess.run(["gcc", "-shared", "-fPIC", "-o", f"{name}.so", f"{name}.c"], cwd=tmp_path, check=True)
+    assert glibc.measure(tmp_path.iterdir()) == ((2, 30), ["new.so"])
 
 
 @pytest.mark.parametrize("page", ["README.md", "README.pt.md"])
