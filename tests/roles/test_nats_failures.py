@@ -9,13 +9,13 @@ from types import SimpleNamespace
 
 import msgspec
 import pytest
-from nats.errors import ConnectionClosedError, Error, MaxPayloadError
+from nats.errors import ConnectionClosedError, Error, MaxPayloadError, UnexpectedEOF
 from nats.js.api import ClusterInfo, PeerInfo
 from nats.js.errors import APIError
 
 from coreto.core.consensus.stream import Bookmark
 from coreto.net.sockets import make_context, receive_all
-from coreto.roles import nats_api, nats_sizes, nats_stream
+from coreto.roles import nats_api, nats_rotation, nats_sizes, nats_stream
 from coreto.roles.nats_offline import RUNNING, NoStreamError, RetryLimits, Stream
 from coreto.roles.nats_problems import ProblemReport
 from coreto.roles.nats_rotation import ServerRotation
@@ -194,6 +194,26 @@ def test_discovered_nats_server_reuses_the_configured_credentials_and_tls_host_n
     connections = [asyncio.run(servers.connect_to_next()) for _turn in range(3)]
     assert [each.urls for each in connections] == [["tls://localhost:1"], ["tls://127.0.0.1:2"], ["tls://localhost:1"]]
     assert {(each.options["password"], each.options["tls_hostname"]) for each in connections} == {("one", "localhost")}
+
+
+@pytest.mark.parametrize(("stable_seconds", "port"), [(-1.0, 1), (60.0, 2)])
+def test_dropped_nats_connection_is_retried_first_unless_it_was_dropped_at_once(
+    nats, monkeypatch, stable_seconds, port
+):
+    monkeypatch.setattr(nats_rotation, "STABLE_SECONDS", stable_seconds)
+    nats.announced_urls = ["nats://127.0.0.1:2"]
+    servers = ServerRotation(URLS, nats_api.LatestError())
+    asyncio.run(servers.connect_to_next()).last_error = UnexpectedEOF()
+    assert asyncio.run(servers.connect_to_next()).urls == [f"nats://127.0.0.1:{port}"]
+
+
+def test_working_nats_address_is_retried_after_each_timeout_and_the_others_keep_their_turns(nats):
+    nats.announced_urls = [f"nats://127.0.0.1:{port}" for port in (2, 3, 4)]
+    servers = ServerRotation(URLS, nats_api.LatestError())
+    asyncio.run(servers.connect_to_next())
+    nats.failures["connect"] = [TimeoutError()]
+    urls = [asyncio.run(servers.connect_to_next()).urls for _turn in range(2)]
+    assert urls == [["nats://127.0.0.1:1"], ["nats://127.0.0.1:3"]]
 
 
 @pytest.mark.parametrize("seed", range(20))

@@ -73,6 +73,7 @@ class FakeConnection:
         self._server = server
         self.is_connected = False
         self.connected_server_version = ServerVersion(server.version)
+        self.last_error = None
         self.max_payload = 1024**2
         self.discovered_servers = list(map(urlparse, server.announced_urls))
 

@@ -2,22 +2,33 @@
 
 The library reconnects only when a connection breaks. But a NATS server that is cut off from the others keeps its
 connections, and answers pings. So the callers decide when to move on, and each connection is made once.
+
+The servers take turns, but the one that worked last gets extra turns. It may be a load balancer or a published port,
+and the addresses that NATS announces behind it may be private, so that each attempt there only times out.
 """
 
 from __future__ import annotations
 
 import ipaddress
 import random
+import time
 from collections import deque
 from collections.abc import Sequence
+from contextlib import suppress
+from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import urlparse
+
+from nats.errors import UnexpectedEOF
 
 from coreto.net.nats_address import ADDRESSES_MAX, split_address
 from coreto.roles import nats_api as api
 
 if TYPE_CHECKING:
     from coreto.roles.nats_client import PatientClient
+
+STABLE_SECONDS = 1.0
+"""A server that drops a connection sooner than this gets no extra turn, or it could keep us from trying the others."""
 
 
 class _Server(NamedTuple):
@@ -44,6 +55,7 @@ class ServerRotation:
         random.shuffle(servers)  # spreads Coreto's servers over those of NATS
         self._servers = deque(servers)
         self._latest: tuple[_Server, PatientClient] | None = None
+        self._connected_at = 0.0
 
     def __len__(self) -> int:
         return len(self._servers)
@@ -52,8 +64,29 @@ class ServerRotation:
         """Connect to the server whose turn it is. Raise one of the errors in `NATS_ERRORS` if that fails, and leave its
         cause in `errors`."""
         self._add_announced_servers()
+        latest_server = self._latest[0] if self._latest else None
+        if latest_server is not None and self._was_dropped():
+            self._connected_at = inf  # one extra turn for each drop
+            with suppress(*api.NATS_ERRORS):
+                return await self._connect(latest_server)
         server = self._servers[0]
         self._servers.rotate(-1)
+        try:
+            return await self._connect(server)
+        except api.NATS_ERRORS:
+            if latest_server in (None, server) or not isinstance(self._errors.latest, TimeoutError):
+                raise
+        assert latest_server is not None
+        return await self._connect(latest_server)
+
+    def _was_dropped(self) -> bool:
+        """Whether the other side has closed the latest connection, after it had worked for a while."""
+        if self._latest is None or time.monotonic() < self._connected_at + STABLE_SECONDS:
+            return False
+        _server, connection = self._latest
+        return isinstance(connection.last_error, UnexpectedEOF | ConnectionError)
+
+    async def _connect(self, server: _Server) -> PatientClient:
         login = f"{server.login}@" if server.login else ""
         error_before = self._errors.latest
         try:
@@ -71,6 +104,7 @@ class ServerRotation:
                 self._errors.latest = error
             raise
         self._latest = (server, connection)
+        self._connected_at = time.monotonic()
         return connection
 
     def _add_announced_servers(self) -> None:
