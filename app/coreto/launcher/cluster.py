@@ -237,7 +237,7 @@ class Cluster:
         self._stream = LogStream(self.folder.stream, description.addresses, self._supervisor.on_mark, self._notify)
         # A bookmark says how far one of the folder's servers has read the stream.
         bookmarks = list(self.folder.bookmarks().values()) if self.folder.has_run() else []
-        self._stream.open_for(description.cluster_id, description.log, bookmarks)
+        self._stream.open_for(description.cluster_id, description.log, bookmarks, takes_over=bool(description.seeds))
         self._nats_servers.update(self._stream.servers)
         return self._stream.urls
 

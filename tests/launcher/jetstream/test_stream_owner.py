@@ -1,11 +1,14 @@
 """With an existing NATS, a data folder can be moved or restored, but a copy of it can't write into the live chat."""
 
 import shutil
+from pathlib import Path
 
 import pytest
 
+from coreto.core.take_over import FirstMachine
 from coreto.launcher.data.deletion import has_other_files
 from coreto.launcher.data.folder import DataFolder, FolderError
+from coreto.launcher.data.lab_state import LabState, write_lab_state
 from coreto.launcher.jetstream.stream_owner import METADATA_KEY, StreamOwnership
 from tests.support.advice import advised, follow
 from tests.support.nats import Nats
@@ -25,13 +28,13 @@ class Machines:
         self._monkeypatch = monkeypatch
         self.metadata = {}
 
-    def start(self, data, machine="here", *, crashes=False):
+    def start(self, data, machine="here", *, crashes=False, takes_over=False):
         """Return "starts", "announces" or "refused"."""
         self._monkeypatch.setattr("socket.gethostname", lambda: machine)
         DataFolder(data).stream.mkdir(parents=True, exist_ok=True)
         ownership, notices = StreamOwnership(data, DataFolder(data).stream, CLUSTER), []
         try:
-            ownership.check(self.metadata, notices.append)
+            ownership.check(self.metadata, notices.append, takes_over=takes_over)
         except FolderError:
             return "refused"
         ownership.claim(self.metadata.update)
@@ -101,6 +104,42 @@ def test_another_machine_can_claim_the_nats_stream_only_with_an_up_to_date_clean
     assert machines.start(copy, "there") == result
 
 
+def test_new_folder_of_a_takeover_runs_beside_the_first_one_but_its_copy_does_not(machines, live, copy, tmp_path):
+    machines.start(live, "lab-01", crashes=True)
+    replacement = tmp_path / "replacement"
+    replacement.mkdir()
+    first = FirstMachine(CLUSTER, host="", base_port=5555, client_rate=0, teacher="", generation=(2, ""))
+    write_lab_state(replacement, LabState(first, has_joined=True))
+    assert machines.start(replacement, "lab-02") == "starts"
+    shutil.copytree(replacement, copy)
+    results = [machines.start(live, "lab-01"), machines.start(copy, "lab-02"), machines.start(replacement, "lab-02")]
+    assert results == ["starts", "refused", "starts"]
+
+
+def test_takeover_may_use_the_files_of_a_crashed_first_machine(machines, live, copy):
+    machines.start(live, crashes=True)
+    shutil.copytree(live, copy)
+    assert machines.start(copy, "there", takes_over=True) == "refused", "the original is in sight"
+    hide(live)
+    assert [machines.start(copy, "there"), machines.start(copy, "there", takes_over=True)] == ["refused", "announces"]
+
+
+@pytest.mark.parametrize(
+    ("transfer", "crashes", "result"),
+    [(Path.rename, True, "starts"), (shutil.copytree, False, "announces"), (shutil.copytree, True, "refused")],
+)
+def test_folder_from_an_unreadable_home_starts_unless_the_original_may_be_running(
+    machines, live, copy, monkeypatch, transfer, crashes, result
+):
+    def deny(_path, _other):
+        raise PermissionError
+
+    machines.start(live, crashes=crashes)
+    transfer(live, copy)
+    monkeypatch.setattr(Path, "samefile", deny)
+    assert machines.start(copy) == result
+
+
 @pytest.mark.parametrize("value", ["", "[]", '{"machine": 1}'])
 def test_nats_stream_with_unreadable_owner_metadata_can_be_claimed(machines, live, value):
     machines.metadata[METADATA_KEY] = value
@@ -158,5 +197,7 @@ def test_cluster_starts_with_a_warning_if_its_nats_account_cannot_update_the_str
     user = '{ user: u, password: p, permissions { publish { deny: "$JS.API.STREAM.UPDATE.*" } } }'
     with Nats(tmp_path, f"authorization {{ users: [{user}] }}", "u:p") as nats, chat(live, nats.url, servers=1) as one:
         one.wait_told("could not be marked as this folder's")
+        assert "needs the permission STREAM.UPDATE" in " ".join(one.notices)
+        assert "refuses to store" not in " ".join(one.notices)
         one.write("works")
         assert one.history() == ["works"]

@@ -121,6 +121,7 @@ class LogStream:
         self._thread = ThreadGroup()
         self._closed = self._thread.stopping
         self._ownership: StreamOwnership | None = None
+        self._takes_over = False
         self._is_verified = False
         """Whether `_verify` has accepted the stream. Until then, a server that fails is not reported to the user."""
 
@@ -144,12 +145,16 @@ class LogStream:
         if recorded_location in ((), location):
             self._write_location()
 
-    def open_for(self, cluster: str, requested_urls: Sequence[str], bookmarks: Sequence[Bookmark]) -> None:
+    def open_for(
+        self, cluster: str, requested_urls: Sequence[str], bookmarks: Sequence[Bookmark], *, takes_over: bool = False
+    ) -> None:
         """Open the stream for a cluster that is about to start, and show any warnings. If the stream is inconsistent
         with the servers' log, raise `ExplainedError` and leave the folder unchanged.
 
-        `bookmarks`: how far each server has read the stream; empty if the cluster has never run.
+        `bookmarks`: how far each server has read the stream; empty if the cluster has never run. `takes_over`:
+        whether this machine replaces a lab's first machine.
         """
+        self._takes_over = takes_over
         is_new = not self._folder.exists()
         recorded_location = self._read_location()
         # If the log is on external NATS servers, `--log jetstream` would start local ones that don't have it.
@@ -186,14 +191,20 @@ class LogStream:
         if self.servers:  # a copy of this folder has its own stream
             return
         ownership = StreamOwnership(self._folder.parents[1], self._folder, cluster)
-        ownership.check(metadata, self._notify)
+        ownership.check(metadata, self._notify, takes_over=self._takes_over)
         try:
             ownership.claim(self.stream(cluster).update_metadata)
         except (NoStreamError, OSError) as error:
+            reason = str(error)
+            if isinstance(error, NoStreamError) and error.reason.code == "stream_refused":  # the log itself is stored
+                reason = _(
+                    "The chat works, but its NATS account needs the permission STREAM.UPDATE ({reason}).",
+                    reason=error.reason.fields["reason"],
+                )
             message = _(
                 "The NATS stream could not be marked as this folder's, so a copy of the folder could write into this "
                 "chat. {reason}",
-                reason=error,
+                reason=reason,
             )
             self._notify(message)
         else:
