@@ -18,6 +18,7 @@ committed.
 
 from __future__ import annotations
 
+import hashlib
 import sqlite3
 from collections.abc import Callable
 from contextlib import closing
@@ -25,6 +26,9 @@ from pathlib import Path
 
 import msgspec
 
+from coreto.core.chat.checksums import TableCursor, WrongTablesError
+from coreto.core.chat.tables import CHECKED, Tables
+from coreto.core.chat.word_index import are_intact_rows
 from coreto.store.database import BUSY_SECONDS, DamagedFileError, DiskError, StoreError, damaged, unusable
 from coreto.store.files import OWNER_ONLY_FILE, is_missing_or_empty, make_folder, sync_directory
 from coreto.store.server import FILE_NAME, SCHEMA, BootstrapRecord, inspected, opened
@@ -34,6 +38,8 @@ from coreto.wire.log import POSITION_ZERO, Config, Entry, Epoch, Position, make_
 
 PAGES_AT_ONCE = 2000
 """Pages copied between two calls of `progress`."""
+ROWS_AT_ONCE = 1000
+FIRST_FORMAT_WITH_TABLE_CHECKSUMS = 11
 
 Progress = Callable[[float], None]
 """Receives the share of the work that is done, from 0 to 1."""
@@ -82,6 +88,39 @@ def try_start(folder: Path) -> None:
         query = "SELECT t.name, c.name FROM sqlite_schema AS t, pragma_table_info(t.name) AS c"
         if missing_columns := set(expected.execute(query)) - set(actual.execute(query)):
             raise unusable(folder / FILE_NAME, damaged(b".".join(min(missing_columns)).decode()))
+
+
+def has_intact_tables(folder: Path) -> bool:
+    """Whether the derived tables of the server in `folder` match their checksums. This upgrades the file, so use it
+    only on a copy."""
+    with opened(folder) as store:
+        try:
+            tables = Tables(store.tables, checkpoint=0, digest=0)
+            for table in (*CHECKED, "search", "postings"):
+                cursor = TableCursor(table)
+                while not cursor.is_done:
+                    rows = tables.read_next(cursor, ROWS_AT_ONCE)
+                    if table not in CHECKED and not are_intact_rows(rows):
+                        return False
+        except (WrongTablesError, sqlite3.OperationalError):  # the second for text that is no longer UTF-8
+            return False
+    return True
+
+
+def discard_doubtful_tables(folder: Path) -> None:
+    """Empty the derived tables of the copy in `folder`, unless they are known to be intact. Its server then derives
+    them from the log. Otherwise every server of a new cluster could begin with the same wrong answers."""
+    with inspected(folder) as store:
+        has_checksums = store.format() >= FIRST_FORMAT_WITH_TABLE_CHECKSUMS
+    if not has_checksums or not has_intact_tables(folder):
+        with opened(folder) as store:
+            store.discard_tables()
+
+
+def file_checksum(file: Path) -> str:
+    """Return a hash of all bytes in a file that this process doesn't have open. Raise `OSError` if it can't be read."""
+    with file.open("rb") as reader:
+        return hashlib.file_digest(reader, lambda: hashlib.blake2b(digest_size=16)).hexdigest()
 
 
 def copy_file(source: Path, target: Path, progress: Progress) -> None:

@@ -321,6 +321,11 @@ def _put_row(tables: Tables, table: str, key: Key, value: Value) -> None:
     tables.put_local(table, key, (*value, _checksum(key, value)))
 
 
+def are_intact_rows(rows: Iterable[tuple[Key, Value]]) -> bool:
+    """Whether these rows of the `search` or `postings` table have the right checksums."""
+    return all(_is_intact(key, row) for key, row in rows)
+
+
 def _is_intact(key: Key, row: Value) -> bool:
     return row[-1] == _checksum(key, row[:-1])
 

@@ -5,7 +5,7 @@ All acknowledged writes are on the disks of a majority, and the best log of any 
 the majority may be on other machines. There the backup succeeds, and `absent_voters` names the voters that may have
 later writes.
 
-    backup.json          the kind of backup, and the end of each log; written last, so a partial backup has none
+    backup.json          the kind of backup, the end of each log, and checksums; a partial backup has none
     servers/s1/server.db …
 
 A restored folder is a new cluster, which begins with the best intact log. `store.copies` explains why it must be a
@@ -15,6 +15,7 @@ new one.
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
@@ -27,12 +28,21 @@ import msgspec
 from coreto.launcher.data.deletion import delete_file
 from coreto.launcher.data.folder import (
     BACKUP_MANIFEST,
+    SERVERS,
     DataFolder,
     FolderError,
 )
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.ownership import is_system_file
 from coreto.launcher.offline.backup_copies import choose_copy
+from coreto.launcher.offline.backup_manifest import (
+    FORMAT,
+    BackedUpServer,
+    Manifest,
+    read_intact_manifest,
+    read_manifest,
+    rebuild_manifest,
+)
 from coreto.launcher.offline.locked_folder import (
     OfflineFolder,
     refuse_blank_lab,
@@ -40,50 +50,25 @@ from coreto.launcher.offline.locked_folder import (
     survey_servers,
 )
 from coreto.launcher.offline.new_cluster import part_of, populate
-from coreto.store.copies import FileSummary, Progress, copy_file
+from coreto.store.copies import FileSummary, Progress, copy_file, file_checksum
 from coreto.store.files import make_folder, move, sync_directory, write_whole
 from coreto.store.server import FILE_NAME, BootstrapRecord, inspected
 from coreto.texts import _
-from coreto.wire.codec import MALFORMED
-from coreto.wire.log import Epoch, Position
 
-FORMAT = 1
-"""The backup layout version; newer ones are refused."""
+__all__ = [
+    "FORMAT",
+    "BackedUpServer",
+    "Manifest",
+    "absent_voters",
+    "back_up",
+    "read_manifest",
+    "restore",
+    "write_backup",
+    "write_manifest",
+]
 
-
-_SERVERS = "servers"
-
-
-class BackedUpServer(msgspec.Struct, frozen=True):
-    """One server in a backup."""
-
-    folder: str
-    name: str
-    counter: int
-    replica: str
-    last: int
-    """The index of the server's last entry; `counter` and `replica` are the epoch of that entry."""
-
-    @property
-    def end(self) -> Position:
-        return Position(Epoch(self.counter, self.replica), self.last)
-
-
-class Manifest(msgspec.Struct, frozen=True):
-    """The contents of `backup.json`."""
-
-    format: int
-    made: str
-    """Date and time, UTC, ISO 8601."""
-    cluster: str
-    single: bool
-    """Whether the backup contains a single server that was started with `coreto server`."""
-    servers: tuple[BackedUpServer, ...]
-
-    @property
-    def best(self) -> BackedUpServer:
-        """The server whose log is most up to date."""
-        return max(self.servers, key=lambda server: server.end)
+_UNFINISHED = ".unfinished"
+"""A file that marks a temporary folder as ours while we fill it."""
 
 
 def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, list[str]]:
@@ -132,28 +117,20 @@ def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[
 def write_backup(servers: Sequence[FileSummary], target: Path, progress: Progress, *, single: bool) -> Manifest:
     """Copy these servers to the new folder `target`, keeping each one's format."""
     created_at = datetime.now(UTC).isoformat(timespec="seconds")
-    entries = tuple(
-        BackedUpServer(
-            server.folder.name,
-            server.bootstrap_record.name,
-            server.last.epoch.counter,
-            server.last.epoch.replica,
-            server.last.index,
-        )
-        for server in servers
-    )
-    manifest = Manifest(FORMAT, created_at, servers[0].bootstrap_record.cluster, single, entries)
+    entries = []
     with _StagedFolder(target) as staging:
         for number, server in enumerate(servers):
-            copy = staging / _SERVERS / server.folder.name / FILE_NAME
+            copy = staging / SERVERS / server.folder.name / FILE_NAME
             copy_file(server.folder / FILE_NAME, copy, part_of(progress, number, len(servers)))
+            entries.append(BackedUpServer.of(server, server.folder.name, file_checksum(copy)))
+        manifest = Manifest(FORMAT, created_at, servers[0].bootstrap_record.cluster, single, tuple(entries))
         write_manifest(staging, manifest)
-    return manifest
+    return manifest.with_checksum()
 
 
 def write_manifest(backup: Path, manifest: Manifest) -> None:
     """Write `backup.json`, which marks the backup as complete. Call this after the servers have been copied."""
-    write_whole(backup / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
+    write_whole(backup / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest.with_checksum()), indent=2))
 
 
 def restore(
@@ -164,11 +141,21 @@ def restore(
 
     If this raises `FolderError` or `StoreError`, `data` is unchanged.
     """
-    manifest = read_manifest(source)
-    ends = {source / _SERVERS / server.folder / FILE_NAME: server.end for server in manifest.servers}
+    intact_manifest = read_intact_manifest(source)
+    manifest = intact_manifest or rebuild_manifest(source)
+    listed = {source / SERVERS / server.folder / FILE_NAME: server for server in manifest.servers}
+    ends = {file: server.end for file, server in listed.items()}
+    checksums = {file: server.checksum for file, server in listed.items() if server.checksum}
     with _StagedFolder(data) if manifest.single else _staged_servers(data) as staging:
-        chosen = choose_copy(ends, scratch=staging if manifest.single else staging / "s1")
+        chosen = choose_copy(ends, scratch=staging if manifest.single else staging / "s1", checksums=checksums)
         new_cluster = populate(staging, chosen.file, progress, single=manifest.single)
+    if intact_manifest is None:
+        names = ", ".join(server.name for server in manifest.servers)
+        file = source / BACKUP_MANIFEST
+        notify(_("{file} is damaged, but these copies were found without it: {names}.", file=file, names=names))
+        new_servers, _last_index = new_cluster
+        if 2 * len(manifest.servers) <= len(new_servers):
+            notify(_("Acknowledged messages may be missing, because those servers were not a majority."))
     for notice in chosen.notices:
         notify(notice)
     return new_cluster
@@ -210,48 +197,30 @@ def _staged_servers(data: Path) -> Iterator[Path]:
                     data.rmdir()
 
 
-def read_manifest(source: Path) -> Manifest:
-    """Read the manifest of a backup. Raise `FolderError` if it cannot be used."""
-    try:
-        manifest = msgspec.json.decode((source / BACKUP_MANIFEST).read_bytes(), type=Manifest)
-    except (OSError, *MALFORMED):
-        raise FolderError(
-            _("The folder {folder} contains no backup: choose the folder that `coreto backup` created.", folder=source)
-        ) from None
-    if manifest.format > FORMAT:
-        raise FolderError(
-            _("The backup {folder} was made by a newer version: restore it with that version.", folder=source)
-        )
-    if not manifest.servers:
-        raise FolderError(
-            _("{file} is damaged: it lists no server. Restore another backup.", file=source / BACKUP_MANIFEST)
-        )
-    if any(Path(server.folder).name != server.folder for server in manifest.servers):  # prevents path traversal
-        raise FolderError(
-            _("The folder {folder} contains no backup: choose the folder that `coreto backup` created.", folder=source)
-        )
-    return manifest
-
-
 class _StagedFolder:
     """Fills a new or empty folder through a temporary one, so that a failure leaves it unchanged.
 
     A new folder appears in one rename. An existing one may be a mount point, which can't be replaced and is on another
     disk than its parent. So the temporary folder is inside it, and its entries are moved up.
+
+    A killed command leaves its temporary folder behind. The next one for the same target deletes it.
     """
 
     def __init__(self, target: Path) -> None:
         self._target = target
+        self._prefix = f".{target.name}-"
 
     def __enter__(self) -> Path:
         try:
-            if self._target.exists() and not all(is_system_file(entry.name) for entry in self._target.iterdir()):
+            if self._target.exists() and not all(map(self._is_ignored, self._target.iterdir())):
                 raise FolderError(
                     _("The folder {folder} is not empty and was left unchanged: choose another.", folder=self._target)
                 )
             parent = self._target if self._target.exists() else self._target.parent
             make_folder(parent)
-            self._staging = Path(tempfile.mkdtemp(prefix=f".{self._target.name}-", dir=parent))
+            self._delete_leftovers(parent)
+            self._staging = Path(tempfile.mkdtemp(prefix=self._prefix, dir=parent))
+            (self._staging / _UNFINISHED).touch()
         except OSError as error:
             raise self._unusable_error(error) from None
         return self._staging
@@ -264,8 +233,25 @@ class _StagedFolder:
             raise self._unusable_error(rename_error) from None
         finally:
             shutil.rmtree(self._staging, ignore_errors=True)
+        if isinstance(error, OSError):
+            raise self._unusable_error(error) from None
+
+    def _is_ignored(self, entry: Path) -> bool:
+        return is_system_file(entry.name) or self._is_named_like_staging(entry)
+
+    def _is_named_like_staging(self, entry: Path) -> bool:
+        return re.fullmatch(re.escape(self._prefix) + r"[a-z0-9_]{8}", entry.name) is not None
+
+    def _delete_leftovers(self, parent: Path) -> None:
+        """The name alone proves nothing, so only folders with our mark are deleted."""
+        with suppress(OSError):  # a drop folder can't be listed
+            for entry in filter(self._is_named_like_staging, parent.iterdir()):
+                if not entry.is_symlink() and (entry / _UNFINISHED).is_file():
+                    (entry / _UNFINISHED).unlink()  # first, so that a command that still fills the folder will fail
+                    shutil.rmtree(entry, ignore_errors=True)
 
     def _move_into_place(self) -> None:
+        (self._staging / _UNFINISHED).unlink()
         sync_directory(self._staging)
         if self._staging.parent != self._target:
             move(self._staging, self._target)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from coreto.launcher.data.deletion import delete_database
 from coreto.launcher.data.folder import FolderError
-from coreto.store.copies import FileSummary, copy_file, summarize_file, try_start
+from coreto.store.copies import FileSummary, copy_file, file_checksum, has_intact_tables, summarize_file, try_start
 from coreto.store.database import DamagedFileError, StoreError
 from coreto.store.server import FILE_NAME
 from coreto.texts import _
@@ -22,43 +22,67 @@ class ChosenCopy(NamedTuple):
     notices: list[str]
 
 
-def choose_copy(expected_ends: Mapping[Path, Position], scratch: Path) -> ChosenCopy:
-    """Return the intact file with the best log. Raise `FolderError` or `StoreError` if there is none.
+class UsableCopy(NamedTuple):
+    """A copy whose log is intact."""
 
-    `expected_ends`: each file of the backup, and where its log ended when the backup was made. Files are verified in
-    the folder `scratch`, because a backup may be read-only.
+    summary: FileSummary
+    is_flawless: bool
+    """Whether the rest of its file is intact too."""
+
+
+def choose_copy(
+    expected_ends: Mapping[Path, Position], scratch: Path, checksums: Mapping[Path, str] | None = None
+) -> ChosenCopy:
+    """Return the file with the best intact log, if possible one with no other damage. Raise `FolderError` or
+    `StoreError` if there is none.
+
+    `expected_ends`: each file of the backup, and where its log ended when the backup was made. `checksums`: their
+    hashes, if known. Files are verified in the folder `scratch`, because a backup may be read-only.
     """
     best_end = max(expected_ends.values())
     intact: dict[Path, FileSummary] = {}
+    flawed: list[Path] = []
+    """The files in `intact` that are damaged outside their log."""
     unusable: list[Path] = []
     other_error: StoreError | None = None
     """An error that may not be the file's fault, such as a full disk."""
     for file in sorted(expected_ends, key=expected_ends.__getitem__, reverse=True):
         try:
-            summary = _verify(file, scratch)
+            copy = verify_copy(file, scratch, (checksums or {}).get(file, ""))
         except StoreError as error:
-            summary = None
+            copy = None
             other_error = other_error or error
         # A file that has lost its last writes may look intact. It must not count towards the majority below.
-        if summary is None or summary.last < expected_ends[file]:
+        if copy is None or copy.summary.last < expected_ends[file]:
             unusable.append(file)
             continue
-        intact[file] = summary
-        if summary.last >= best_end:
+        intact[file] = copy.summary
+        if not copy.is_flawless:
+            flawed.append(file)
+        elif copy.summary.last >= best_end:
             break
-    files = ", ".join(map(str, unusable))
     if not intact:
         raise other_error or FolderError(
-            _("Every copy of the log is damaged or missing ({files}): choose another backup.", files=files)
+            _(
+                "Every copy of the log is damaged or missing ({files}): choose another backup.",
+                files=", ".join(map(str, unusable)),
+            )
         )
-    chosen_file = next(iter(intact))
-    if not unusable:
-        return ChosenCopy(chosen_file, [])
+    chosen_file = max(intact, key=lambda file: (intact[file].last, file not in flawed))
     chosen = intact[chosen_file]
     name = chosen.bootstrap_record.name
-    notices = [
-        _("Damaged, missing or unreadable: {files}. {name}'s copy was restored instead.", files=files, name=name)
-    ]
+    notices = []
+    if files := ", ".join(str(file) for file in (*unusable, *flawed) if file != chosen_file):
+        notices.append(
+            _("Damaged, missing or unreadable: {files}. {name}'s copy was restored instead.", files=files, name=name)
+        )
+    if chosen_file in flawed:
+        notices.append(
+            _(
+                "{file} is damaged or was changed, but its log is intact, and the chat was restored from that log.",
+                file=chosen_file,
+            )
+        )
     # The best log of any majority has every acknowledged write (docs/design/replication.md, P3).
     replicas = {summary.bootstrap_record.replica for summary in intact.values()}
     if chosen.last < best_end and not is_majority(replicas, chosen.config):
@@ -74,18 +98,21 @@ def choose_copy(expected_ends: Mapping[Path, Position], scratch: Path) -> Chosen
     return ChosenCopy(chosen_file, notices)
 
 
-def _verify(file: Path, scratch: Path) -> FileSummary | None:
-    """Return a file's summary, or None if it is missing, empty or damaged."""
+def verify_copy(file: Path, scratch: Path, checksum: str = "") -> UsableCopy | None:
+    """Check a file in the folder `scratch`. Return None if it is missing or empty, or if no server could start from it.
+    Raise `StoreError` for an error that may not be the file's fault."""
     if not file.is_file():
         return None
     try:
         copy_file(file, scratch / FILE_NAME, lambda fraction: None)
         summary = summarize_file(scratch)
-        if summary is not None:
-            try_start(scratch)
-    except (DamagedFileError, UnicodeDecodeError):  # SQLite's error message may quote a damaged name
+        if summary is None:
+            return None
+        try_start(scratch)
+        is_unchanged = not checksum or checksum == file_checksum(file)
+        # A table may have been damaged before the backup was made.
+        return UsableCopy(summary, is_unchanged and has_intact_tables(scratch))
+    except (DamagedFileError, OSError, UnicodeDecodeError):  # SQLite's error message may quote a damaged name
         return None
-    else:
-        return summary
     finally:
         delete_database(scratch / FILE_NAME)

@@ -13,7 +13,15 @@ from coreto.launcher.data.folder import (
     FolderError,
     new_identities,
 )
-from coreto.store.copies import FileSummary, Progress, copy_file, enter_new_cluster, epoch_above, summarize_file
+from coreto.store.copies import (
+    FileSummary,
+    Progress,
+    copy_file,
+    discard_doubtful_tables,
+    enter_new_cluster,
+    epoch_above,
+    summarize_file,
+)
 from coreto.store.database import DamagedFileError
 from coreto.store.server import FILE_NAME, BootstrapRecord
 from coreto.texts import _
@@ -51,9 +59,10 @@ def populate(
     if summary is None:
         raise FolderError(_("The file {file} does not contain a server's data: choose another file.", file=source))
     identities = new_identities(count) if count else successors(summary, single=single)
+    discard_doubtful_tables(first_folder)
     for number, identity in enumerate(identities[1:], 1):
         target = staging / identity.name / FILE_NAME
-        copy_file(source, target, part_of(progress, number, len(identities)))
+        copy_file(first_folder / FILE_NAME, target, part_of(progress, number, len(identities)))
     # All servers append the same entry with the new voters, in an epoch above the old ones.
     epoch = epoch_above(first_folder, identities[0].cluster)
     for identity in identities:
