@@ -175,6 +175,18 @@ class ConversationStore(Protocol):
         """Store how far a user has read a conversation (`place`), or that the user has joined or left it. `read` is a
         log index; 0 changes nothing, and neither does a `joined` of None. An empty `place` means all conversations."""
 
+    def history(
+        self,
+        *,
+        channel: str = "",
+        user: str = "",
+        peer: str = "",
+        after: int | None = None,
+        before: int | None = None,
+        limit: int = 100,
+    ) -> Sequence[HistoryRow]:
+        """Return stored messages in order. If neither `after` nor `before` is given, return the latest ones."""
+
 
 class ChatConnection(ConversationStore, Protocol):
     """The requests that one user can send to the cluster; each of them may raise `ClientError`."""
@@ -246,18 +258,6 @@ class ChatConnection(ConversationStore, Protocol):
     def message(self, src: str, dst: str, text: str, *, warn: bool = False) -> Mapping[str, Any]:
         """Send a direct message from `src` to `dst`; the reply contains its `seq`. With `warn`, it is refused if the
         name `dst` may have passed to another person since the sender's last message to it."""
-
-    def history(
-        self,
-        *,
-        channel: str = "",
-        user: str = "",
-        peer: str = "",
-        after: int | None = None,
-        before: int | None = None,
-        limit: int = 100,
-    ) -> Sequence[HistoryRow]:
-        """Return stored messages in order. If neither `after` nor `before` is given, return the latest ones."""
 
     def search(
         self,

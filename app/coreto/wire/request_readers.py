@@ -343,7 +343,7 @@ READERS: dict[str, Callable[[Data], AnyRequest]] = {
     "places": _read_places,
     "change_channel": _read_change_channel,
     "moderate": _read_moderation,
-    "status": lambda _: Status(),
+    "status": lambda data: Status(hidden=data.get("hidden") is True),
     "clock": lambda data: Clock(_seconds(data, "time"), _seconds(data, "adjust")),
     "election": lambda data: Election(_string_or_empty(data, "coordinator")),
     "members": lambda _: Members(),

@@ -190,6 +190,9 @@ class Moderate(Request, frozen=True, tag="moderate"):
 class Status(Request, frozen=True, tag="status"):
     """Request the state of a role."""
 
+    hidden: bool = False
+    """Whether a server should also list what the teacher has hidden."""
+
 
 class Clock(Request, frozen=True, tag="clock"):
     """Read the application clock, set it to `time` (Unix seconds), or shift it by `adjust` seconds."""

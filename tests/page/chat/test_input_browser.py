@@ -92,9 +92,10 @@ def test_typos_do_not_publish_private_text(browser, room):
                 expect(notice).to_be_visible()
             else:
                 leo.tap("Close")
+            is_closed = slip in ("/msg eva", "/join @vea")
             for text in ("secret", "/me secret"):
                 leo.type(text)
-                expect(dialog).to_contain_text("until you choose a conversation")
+                expect(dialog).to_contain_text("until you choose a conversation" if is_closed else "still in # geral")
                 leo.page.keyboard.press("Enter")  # typing on must not confirm
                 expect(dialog).to_have_count(0)
                 expect(editor).to_have_value(text)
@@ -102,7 +103,7 @@ def test_typos_do_not_publish_private_text(browser, room):
             leo.tap("Send it to # geral")
             leo.say(f"more {number}")
 
-        for slip in ("/msg vea oi", "/kil s3"):
+        for slip in ("/msg vea oi", "/kil s1"):
             leo.type(slip)
             expect(notice).to_be_visible()
             leo.say(f"after {slip}")
@@ -198,7 +199,7 @@ def test_tapped_conversation_overrides_a_typed_join_whichever_request_is_slow(br
             for number in itertools.count(1):
                 noa.open("@eva")
                 if is_closed:
-                    noa.type("/jion geral")
+                    noa.type("/join @nobody")
                 wait_until(lambda: page.evaluate("!sessionStorage.inputs"), "the editor's inputs have run")
                 page.evaluate("number => { requestsUntilDelay = number; release = null }", number)
                 noa.type(line)

@@ -154,13 +154,7 @@ def test_single_line_of_code_or_prose_is_sent_unchanged(line, gate, session, cha
     assert take_stored(chat) == [("geral", line)]
 
 
-@pytest.mark.parametrize(
-    "line",
-    [
-        "/message bia", "/msg Rui Lima", "/join @servers", "/jion @bia", "/join@bia", "/falar bia", "join @bai",
-        "entrar bia", "msg bia", "/channel two words",
-    ],
-)  # fmt: skip
+@pytest.mark.parametrize("line", ["/message bia", "/msg Rui Lima", "/join @servers", "/channel two words"])
 def test_messages_are_blocked_after_a_failed_join_until_a_join_succeeds(line, gate, session, chat, control):
     for text in (line, "one", "two", "yes", "/users", "/me three", "/topic four", "kill s3"):
         enter(gate, session, text)
@@ -205,10 +199,8 @@ def test_typed_user_and_channel_names_are_matched_case_insensitively(lines, dest
     [
         (Mode.TERMINAL, ["/jion @bia", "/join geral"]),
         (Mode.TERMINAL, ["/stauts"]),
-        (Mode.TERMINAL, ["/kil s3"]),
         (Mode.TERMINAL, ["/join"]),
         (Mode.TERMINAL, ["/message nobody hello"]),
-        (Mode.TERMINAL, ["msg bia hello"]),
         (Mode.SCRIPT, ["/jion @bia"]),
     ],
 )

@@ -6,7 +6,7 @@ from playwright.sync_api import TimeoutError as PlaywrightTimeoutError
 
 from tests.support.browser import WAIT_MS
 from tests.support.classroom import PHONE, PROJECTOR
-from tests.support.random_users.model import MARKER
+from tests.support.random_users.model import MARKER, View
 from tests.support.waiting import wait_until
 
 EDITOR = ".chat-composer textarea"
@@ -23,6 +23,14 @@ COUNT_REQUESTS = """
         unanswered.delete(options.body);
         return Object.assign(answer, { json: async () => data });
     };"""
+READ_VIEW = """() => {
+    const all = (selector) => [...document.querySelectorAll(selector)];
+    const markers = (rows) => all(`${rows} .chat-text`).flatMap((one) => one.textContent.match(/T\\d+x/g) ?? []);
+    const count = (place) => Number(place.querySelector(".chat-unread")?.textContent ?? 0);
+    const unread = Object.fromEntries(all("[data-place]").map((place) => [place.dataset.place, count(place)]));
+    const heading = document.querySelector(".chat-heading h1").textContent.replace("# ", "").replace("@ ", "@");
+    return [heading, markers(".chat-said"), markers(".chat-said:has(.ok)"), unread, markers("[data-index]")];
+}"""
 IS_IDLE = "!unanswered.size"
 IS_READY = f"{IS_IDLE} && document.querySelector('{EDITOR}:enabled')"
 
@@ -118,6 +126,9 @@ class Phone:
 
     def heading(self):
         return self.page.inner_text(".chat-heading h1").replace("# ", "").replace("@ ", "@")
+
+    def view(self):
+        return View(*self.page.evaluate(READ_VIEW))
 
     def storage(self):
         return self.page.evaluate("JSON.stringify([localStorage, sessionStorage])")

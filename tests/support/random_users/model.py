@@ -6,6 +6,9 @@ destination  a text is stored only in the conversation that its author last chos
 sent         ordinary chatting is stored without a question
 kept         a text is stored, or its author can still find it
 screen       a channel on the screen shows what the log has
+once         no message is on the screen twice
+tick         only a stored message has a ✓
+unread       a conversation's count has what arrived while it wasn't shown, and nothing that the user has seen
 projector    the teacher's tab shows no direct chat unasked
 code         a protected name's code stays on the device until its owner leaves
 logout       it works at once, and leaves nothing private behind
@@ -14,14 +17,34 @@ errors       the client raises no exception
 """
 
 import re
+from contextlib import suppress
+from typing import NamedTuple
+
+from tests.support.waiting import wait_until
 
 MARKER = re.compile(r"T\d+x")
 CHANNELS = ("red", "blue")
 CONVERSATIONS = ("geral", *CHANNELS, "@bia")
 SLIPS = {"typo": "/jion @bia", "nobody": "/join @nobody", "slash": "join @bia", "textless": "/message bia"}
 """Failed attempts to open a conversation."""
+HOLDING_SLIPS = ("typo", "slash")
+"""These leave the conversation open, and a successful /message lets text go there again."""
+NEWS_SECONDS = 15
+"""Maximum wait for a screen to show what somebody else has done."""
 TYPOS = {"command": "/kil s1", "receiver": "/message nobody hello"}
 """Mistakes that choose nothing."""
+
+
+class View(NamedTuple):
+    """What a device shows at one moment, without the user doing anything. Conversations have their current names."""
+
+    conversation: str
+    """The one whose messages appear, or an empty string."""
+    markers: list[str]
+    ticked: list[str]
+    unread: dict[str, int]
+    stored: list[str] | None = None
+    """The markers that are shown as the conversation's history; None on a screen that only scrolls."""
 
 
 class BrokenRuleError(AssertionError):
@@ -45,6 +68,8 @@ class Lesson:
         self.names = {name: name for name in CONVERSATIONS}
         self.user = self.code = ""
         self.chosen = None
+        self.held_in = None
+        """The conversation that stays open while text is held after a slip."""
         self.is_open = False
         """Whether the chosen conversation must accept text."""
         self.is_online = True
@@ -55,6 +80,13 @@ class Lesson:
         """The markers that the user has typed, and not discarded."""
         self.posts = []
         self.deleted = {}
+        self.ever_stored = set()
+        self.arrivals = {name: [] for name in CONVERSATIONS}
+        """The markers that others have written in each conversation."""
+        self.unseen = set()
+        """Those that must count as unread."""
+        self.seen = set()
+        """Those that must not."""
         self.bia_code = reader.protect("bia")
         reader.create_channel("geral")
         for channel in CHANNELS:
@@ -79,6 +111,7 @@ class Lesson:
 
     def slip(self, kind):
         self._command(SLIPS[kind])
+        self.held_in = (self.chosen or self.held_in) if kind in HOLDING_SLIPS else None
         # If the slip names the conversation that is chosen already, text still belongs there, but may be held back.
         is_same_choice = self.chosen == "@bia" and "bia" in SLIPS[kind]
         self.chosen, self.is_open = self.chosen if is_same_choice else None, False
@@ -117,6 +150,9 @@ class Lesson:
     def message(self):
         marker = self._marker("@bia")
         self._command(f"/message Bia {marker}")
+        self.unseen -= set(self.arrivals["@bia"])  # at the prompt, a reply marks them as read
+        if not (self.muted and self.is_online):
+            self.chosen = self.chosen or self.held_in
         self._expect_stored(marker, must=True)
 
     # The user leaves and returns.
@@ -129,6 +165,7 @@ class Lesson:
             self._check_kept()
             self.owed.clear()
         self.device.reload()
+        self.seen.clear()  # the latest read positions may not have been stored
         if self.device.starts_afresh:
             self._read_heading()
         self.is_open &= not had_unfinished_input
@@ -179,11 +216,13 @@ class Lesson:
             self.posts.append(
                 (marker, self._as_bia("send", place=self.names[channel], text=marker, id=marker)["index"])
             )
+            self._arrive(channel, marker)
 
     def whisper(self):
         if self._others_can_act():
             marker = self._marker("@bia", is_own=False)
             self._as_bia("send", place=f"@{self.user}", text=marker, id=marker)
+            self._arrive("@bia", marker)
 
     def rename(self, channel):
         if channel in self.names and self._others_can_act():
@@ -198,7 +237,9 @@ class Lesson:
 
     def hide(self):
         if self.posts and self._others_can_act():
-            self._as_bia("moderate", action="hide", amount=self.posts.pop()[1])
+            marker, index = self.posts.pop()
+            self._as_bia("moderate", action="hide", amount=index)
+            self.unseen.discard(marker)
 
     def mute(self):
         """Mute the user, or end that."""
@@ -215,6 +256,34 @@ class Lesson:
         if self.is_online:
             self.check_faults()
             self._check_destinations()
+            with suppress(AssertionError):
+                wait_until(lambda: not self._screen_problem(), "the screen", NEWS_SECONDS)
+        if problem := self._screen_problem():
+            raise problem
+
+    def _screen_problem(self):
+        view = self.device.view()
+        # A message that is shown twice, or has a false ✓, is wrong even for a moment.
+        require(len(set(view.markers)) == len(view.markers), "once", f"the screen shows {view.markers}")
+        stored = self._stored() if self._others_can_act() else {}
+        self.ever_stored.update(*stored.values())
+        require(self.ever_stored >= set(view.ticked), "tick", f"{view.ticked} have a ✓, but not all are stored")
+        for conversation, name in self.names.items():
+            arrivals = set(self.arrivals[conversation])
+            if name == view.conversation:
+                self.unseen -= arrivals
+            if not self.is_online:
+                continue
+            if name != view.conversation:
+                count = view.unread.get(name, 0)
+                least, most = len(arrivals & self.unseen), len(arrivals - self.seen)
+                if not least <= count <= most:
+                    return BrokenRuleError("unread", f"{name} has the count {count}, not {least} to {most}")
+            elif conversation != "@bia" and view.stored not in (None, stored[conversation]):
+                return BrokenRuleError("screen", f"{name} shows {view.stored}, but has {stored[conversation]}")
+            else:
+                self.seen |= arrivals & set(view.markers)
+        return None
 
     def check_faults(self):
         faults = self.cluster.run("/faults")["rows"]
@@ -239,6 +308,8 @@ class Lesson:
 
     def _check_kept(self):
         unsent = self.owed.difference(*self._stored().values())
+        if unsent:
+            self.unseen.clear()  # the search opens every conversation
         lost = unsent and unsent - set(MARKER.findall(self.device.findable_text()))
         require(not lost, "kept", f"gone: {sorted(lost)}")
 
@@ -265,7 +336,13 @@ class Lesson:
         return marker
 
     def _chose(self, conversation):
-        self.chosen, self.is_open = conversation, True
+        self.chosen, self.held_in, self.is_open = conversation, None, True
+        self.unseen -= set(self.arrivals[conversation])
+
+    def _arrive(self, conversation, marker):
+        self.arrivals[conversation].append(marker)
+        if conversation not in (self.chosen, self.held_in):
+            self.unseen.add(marker)
 
     def _discard_draft(self):
         self.owed -= set(MARKER.findall(self.device.editor()))
@@ -299,6 +376,8 @@ class Lesson:
         self._finish_login()
 
     def _finish_login(self):
+        self.unseen.clear()
+        self.seen.clear()
         self.code = self.device.protect(self.user)
         self._read_heading()
 

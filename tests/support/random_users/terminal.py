@@ -16,9 +16,10 @@ from coreto.prompt.chat.saved_users import FileMemory
 from coreto.prompt.session import ChatSession
 from coreto.wire.name_codes import code_in
 from tests.prompt.fake_screen import Person, Screen, wait_for
-from tests.support.random_users.model import MARKER, require
+from tests.support.random_users.model import MARKER, View, require
 
 CTRL_D, CTRL_U = "\x04", "\x15"
+MESSAGE = re.compile(r"^\d\d:\d\d:\d\d .*(?:\n *│.*)*", re.MULTILINE)
 LOGOUT_SECONDS = 6
 """Far more than a logout needs, and less than a request's time limit."""
 
@@ -112,6 +113,16 @@ class Terminal:
 
     def heading(self):
         return re.findall(r"You are in (\w+)", self.person.screen.text())[-1]
+
+    def view(self):
+        """Opening a conversation prints its history again, so only the lines after that count."""
+        text = self.person.screen.text()
+        messages = MESSAGE.findall(text.rpartition("You are in ")[2])
+        ticked = [message for message in messages if "✓" in message]
+        status = re.findall(r"· unread: (.*)", text)
+        unread = {name: int(count) for name, count in re.findall(r"(\S+) (\d+)", "".join(status[-1:]))}
+        markers = (MARKER.findall(" ".join(lines)) for lines in (messages, ticked))
+        return View(self.person.session.shown_conversation, *markers, unread)
 
     def storage(self):
         return "".join(file.read_text("utf-8") for file in Path(self._home.name).rglob("*") if file.is_file())

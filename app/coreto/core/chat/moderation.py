@@ -30,6 +30,8 @@ from coreto.wire.services import EVERY_MACHINE, TEACHER, WRITE_DEFINITIONS, Inco
 
 WRITERS_MAX = 4_096
 """Maximum names and computers whose last message slow mode remembers."""
+HIDDEN_LISTED_MAX = 10_000
+"""Maximum single hidden messages in a reply."""
 
 # A row of the table `moderation` has the key (kind, name), and one value. These are the kinds.
 _CLOSED = "closed"
@@ -155,6 +157,14 @@ def is_hidden(decisions: Mapping[Key, Value], index: int, user: str) -> bool:
 def hidden_until(decisions: Mapping[Key, Value], user: str) -> int:
     """Return the log index up to which all messages of a user are hidden, or 0."""
     return _number(decisions, _HIDDEN_UNTIL, user)
+
+
+def hidden_messages(tables: Tables) -> dict[str, Any]:
+    """Return the log indexes of the newest hidden `messages`, and for `users` the index up to which all are hidden."""
+    decisions = tables.resident("moderation")
+    indexes = sorted(map(int, _values_by_name(decisions, _HIDDEN)))
+    users = {user: int(index) for user, index in _values_by_name(decisions, _HIDDEN_UNTIL).items()}
+    return {"messages": indexes[-HIDDEN_LISTED_MAX:], "users": users}
 
 
 def visible_text(tables: Tables, index: int, user: str, text: str, catalogue: Catalogue) -> str:

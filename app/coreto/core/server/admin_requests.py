@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 from coreto.core.chat.chat import Chat
-from coreto.core.chat.moderation import current_decisions, silencing_rule
+from coreto.core.chat.moderation import current_decisions, hidden_messages, silencing_rule
 from coreto.core.chat.replies import error_data, refusal_data
 from coreto.core.clocks.average import HAND_SET_TOLERANCE
 from coreto.core.clocks.berkeley import Berkeley
@@ -146,7 +146,10 @@ class AdminRequests:
         }
 
     def status_reply(self, incoming: Incoming, now: float) -> dict[str, Any]:
-        return self.status(now, for_teacher=incoming.source == TEACHER)
+        status = self.status(now, for_teacher=incoming.source == TEACHER)
+        if isinstance(incoming.request, Status) and incoming.request.hidden:
+            status["hidden"] = hidden_messages(self._chat.tables)
+        return status
 
     def status(self, now: float, *, for_teacher: bool = False) -> dict[str, Any]:
         """Return the data of a reply to `status`. `for_teacher`: include what only the teacher may see."""

@@ -19,7 +19,7 @@ from coreto.prompt.commands import COMMANDS as ALL
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import GROUPS, PromptCommand
 from coreto.prompt.interpreter.command_suggestions import translations
-from coreto.prompt.interpreter.parse import parse
+from coreto.prompt.interpreter.parse import command_of, lane_of, parse
 from coreto.prompt.interpreter.pasted_input import kind_of, list_items, may_continue, opens_conversation
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
@@ -76,12 +76,20 @@ def parse_command(line: str, access_level: AccessLevel) -> dict[str, Any]:
 
 def split_input(text: str) -> dict[str, Any]:
     """Return how the prompt would read an input of several lines (see `pasted_input`)."""
+    items = list_items(text)
     return {
         "kind": kind_of(text),
-        "items": list_items(text),
+        "items": items,
+        "may_overtake": all(map(_is_independent_of_chat, items)),
         "has_text_command": may_continue(text),
         "opens_conversation": opens_conversation(text),
     }
+
+
+def _is_independent_of_chat(line: str) -> bool:
+    """Whether a line is a command about the cluster, such as /resume, which no conversation affects."""
+    command = command_of(line)
+    return command is not None and not command.has_browser_version and lane_of(line) != "chat"
 
 
 def run_as_user(tab: TabSession, request: UserCommandRequest) -> dict[str, Any]:

@@ -152,18 +152,26 @@ class HistoryRequest(ChatRequest):
     place: Name
     before: Index | None = None
     after: Index | None = None
+    created: Index = 0
+    """The id of the channel that the tab shows. The answer then says whether it was `removed` or `renamed`, even if
+    another channel has taken its name."""
 
 
 def read_history(tab: TabSession, request: HistoryRequest) -> JsonObject:
     is_direct = request.place.startswith("@")
-    conversation_fields = {"user": request.user, "peer": request.place[1:]} if is_direct else {"channel": request.place}
+    conversation_fields = (
+        {"user": request.user, "peer": request.place[1:]}
+        if is_direct
+        else {"channel": request.place, "created": request.created}
+    )
     # `Client.history` does not say whether there is more, and a page of long messages is short.
     page = tab.chat.background.ask(
         "history", **conversation_fields, before=request.before, after=request.after, limit=PAGE_MESSAGES
     )
     translated_rows = map(with_translated_note, page["messages"])
     rows = [read_history_row(row.get("dst", request.place), row, direct=is_direct) for row in translated_rows]
-    return {"messages": [message_data(row, request.user) for row in rows], "more": page["more"]}
+    identity: JsonObject = {key: page[key] for key in ("created", "removed", "renamed") if key in page}
+    return {"messages": [message_data(row, request.user) for row in rows], "more": page["more"], **identity}
 
 
 class SendRequest(ChatRequest):

@@ -17,6 +17,7 @@ from coreto.core.health.assess import assess
 from coreto.core.health.state import ClusterState
 from coreto.net.threads import ThreadGroup
 from coreto.page.chat.tab_connections import ONLINE_SECONDS, TabSessions
+from coreto.prompt.interpreter.destination_doubt import server_names
 
 POLL_SECONDS = 2.0
 """Seconds between two polls of the cluster, while a browser is connected."""
@@ -61,6 +62,12 @@ class SharedState:
         }
         self.name_requests: list[dict[str, Any]] = []
         """The open requests for protected names. They are for the teacher only."""
+        self.hidden: dict[str, Any] = {}
+        """What the teacher has hidden (see `core.chat.moderation.hidden_messages`)."""
+        self._hidden_as_of = ("", 0)
+        """The cluster and the log index at which `hidden` was read."""
+        self.servers: tuple[str, ...] = ()
+        """The names of the cluster's servers."""
         self._visible_users: set[str] | None = None
         """While the class is closed: the users who may be shown as being here."""
         self.texts: list[dict[str, Any]] = []
@@ -90,9 +97,12 @@ class SharedState:
         while not self._closed.wait(POLL_SECONDS_MIN):
             self._poll_requested.clear()
             self._tabs.close_idle()
-            if time.monotonic() < self.state_requested_at + ONLINE_SECONDS:
-                self._poll()
-            self._poll_requested.wait(self._pause)
+            is_wanted = time.monotonic() < self.state_requested_at + ONLINE_SECONDS
+            cluster = self._poll() if is_wanted else None
+            # The chat is read twice as often as the health, so that a hidden text soon leaves the screens.
+            if not self._poll_requested.wait(self._pause / 2):
+                self._try_to_read_chat(cluster)
+                self._poll_requested.wait(self._pause / 2)
 
     def _check_without_supervisor(self, chat: NetworkChat) -> ClusterState:
         try:
@@ -100,22 +110,28 @@ class SharedState:
         except ClientError:
             return ClusterState("silent")
 
-    def _poll(self) -> None:
+    def _poll(self) -> ClusterState | None:
         cluster = self._check(self._chat)
         if cluster is None:
             self._poll_requested.set()
-            return
+            return None
+        self.servers = server_names(cluster)
         is_settling = cluster.condition == "electing" or (cluster.writes == "refused" and not cluster.is_refusing)
         self._pause = UNSETTLED_POLL_SECONDS if is_settling else POLL_SECONDS
         health = {"health": _health(cluster), "condition": cluster.condition}
         self.state = self.state | health | {"here": self._online_users()}
-        if cluster.service != "silent":
+        self._try_to_read_chat(cluster)
+        return cluster
+
+    def _try_to_read_chat(self, cluster: ClusterState | None) -> None:
+        if cluster is not None and cluster.service != "silent":
             with suppress(ClientError):  # the next poll tries again
                 self._read_chat(cluster)
 
     def _read_chat(self, cluster: ClusterState) -> None:
         """Read the class's rules. Read channels, users and texts too, but only if they may have changed."""
-        status = self._chat.background.status()  # with the teacher's rights, for the requests for names
+        status = self._chat.background.ask("status", hidden=True)  # as the teacher, for the requests for names
+        self._take_hidden(status)
         if status.get("quorum") is False and cluster.service == "working":
             return  # a server that is cut off has old rules
         rules = status.get("moderation") or {}
@@ -142,6 +158,13 @@ class SharedState:
                 self._read_texts(channel_page["channels"])
             self._last_log_position = log_position
 
+    def _take_hidden(self, status: dict[str, Any]) -> None:
+        """A server that lags must not bring a hidden text back."""
+        cluster, applied = status.get("cluster", ""), status.get("applied", 0)
+        known_cluster, known_applied = self._hidden_as_of
+        if "hidden" in status and (cluster != known_cluster or applied > known_applied):
+            self.hidden, self._hidden_as_of = status["hidden"], (cluster, applied)
+
     def _online_users(self) -> list[str]:
         return [
             user for user in self._tabs.online_users() if self._visible_users is None or user in self._visible_users
@@ -150,7 +173,7 @@ class SharedState:
     def _read_texts(self, channels: list[str]) -> None:
         first_channels = sorted(channels, key=lambda name: name != HOME_CHANNEL)[:TEXT_CHANNELS_MAX]
         self.texts = [
-            {"index": row.index, "clock": row.clock, "user": row.user, "message": row.message}
+            {"index": row.index, "clock": row.clock, "user": row.user, "message": row.message, "channel": channel}
             for channel in first_channels
             for row in self._chat.background.history(channel=channel, limit=TEXTS_MAX)
         ]

@@ -2,11 +2,13 @@
 
 import { Link, takeKey } from "./base/link.js";
 import { applyTheme } from "./base/preferences.js";
+import { keptInTab } from "./base/tab-storage.js";
 import { html, render } from "./base/view.js";
 import "./cards/register.js";
 import "./chat/register.js";
 import { app, change, page } from "./frame/app.js";
 import { followBrowserHistory, recordView } from "./frame/browser-history.js";
+import { toggleLarge } from "./frame/header.js";
 import { listenToKeys } from "./frame/keyboard.js";
 import { Layout } from "./frame/layout.js";
 import { messageWatchers, takeLine } from "./frame/stream.js";
@@ -68,6 +70,7 @@ else {
   app.link.open();
 }
 Object.assign(globalThis, { coreto: { app, page } }); // for the browser's console, and for tests
+if (keptInTab("large")) toggleLarge();
 followBrowserHistory();
 drawNow();
 listenToKeys();

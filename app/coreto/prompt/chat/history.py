@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from coreto.output.results import ChatMessage
+from coreto.prompt.chat.incoming_messages import chat_message_of
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interfaces import HistoryRow
 from coreto.prompt.session import ChatSession
@@ -58,17 +59,3 @@ def _row_as_chat_message(user: str, conversation: str, row: HistoryRow) -> ChatM
     peer = conversation[1:]
     receiver = user if peer == user or row.user != user else peer
     return chat_message_of(row, receiver, direct=True)
-
-
-def chat_message_of(row: HistoryRow, conversation: str, *, direct: bool) -> ChatMessage:
-    return ChatMessage(
-        conversation,
-        row.user,
-        row.message,
-        row.time,
-        direct,
-        clock=row.clock,
-        index=row.index,
-        by_teacher=row.by_teacher,
-        private=row.private,
-    )

@@ -63,6 +63,10 @@ class OwnMessages:
         self._maybe_stored: dict[_Outgoing, None] = {}
         """Messages whose request got no reply. They may still arrive, and are then recognised by their text."""
 
+    @property
+    def is_sending(self) -> bool:
+        return self._sending is not None
+
     def begin(self, topic: str, text: str) -> None:
         """Record that a message is being sent."""
         with self._lock:

@@ -280,6 +280,4 @@ def _hide(session: ChatSession, target: str) -> Done:
             )
         return Done(" ".join(sentences))
     session.chat.moderate("hide", number=index_of(session, target.strip(QUOTES)))
-    return Done(
-        _("The message is now hidden in the history. It stays on screens that already show it, until they are closed.")
-    )
+    return Done(_("The message is now hidden in the history and in browsers. Terminals that have shown it still do."))

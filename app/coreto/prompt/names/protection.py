@@ -350,10 +350,20 @@ def log_out_before_switch(session: ChatSession, next_user: str) -> None:
     removes_code = _would_leave_code(session, next_user)
     if removes_code:
         remove_saved_code(session, user)
-    # Anybody can read an unprotected name's messages, so erasing the scrollback would hide nothing.
-    session.forget_user(erases_screen=bool(session.chat.codes.of(user)))
+    session.forget_user(erases_screen=_may_show_private_text(session))
     if removes_code:
         session.chat.codes.forget(user)
+
+
+def _may_show_private_text(session: ChatSession) -> bool:
+    """A message to a protected name is private, whoever sends it. Where no name is protected, anybody can read
+    everything, and erasing the scrollback would hide nothing."""
+    if session.chat.codes.of(session.user) or any(message.private for message in session.shown_messages):
+        return True
+    try:
+        return bool(session.chat.protected_names())
+    except ClientError:
+        return True
 
 
 def forget_code(session: ChatSession, user: str, code: str) -> None:

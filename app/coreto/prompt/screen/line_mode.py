@@ -28,6 +28,7 @@ from coreto.output.render import DateSeparator, paint, paint_burst, plain, rende
 from coreto.output.results import Drawing, Facts, Leave, Result, Rows, for_person
 from coreto.output.tables import screen_reader_lines
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
+from coreto.prompt.interpreter.destination_doubt import server_names
 from coreto.prompt.interpreter.execute import unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import WAITING_SECONDS, Lanes
 from coreto.prompt.interpreter.input_gate import Batch, Decision, InputGate
@@ -82,6 +83,7 @@ class LineMode:
         max_wait = WAITING_SECONDS if is_spoken else SCRIPT_WAITING_SECONDS
         # With JSON, no line overtakes another, so the results keep the order of the lines.
         self._queues = Lanes(math.inf if as_data else max_wait, self._report_overtaking)
+        self._queues.server_names = lambda: server_names(session.cluster.state)
         if is_spoken:
             self._queues.on_abandon = session.on_abandon
         # Only a person's later lines may overtake a fault that waits for its confirmation (see `execution_lanes`).

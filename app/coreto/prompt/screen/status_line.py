@@ -29,7 +29,7 @@ def status_line(session: ChatSession, columns: int = 0, waiting: int = 0) -> str
         session.progress or waiting_text,
     ]
     cluster_parts = _cluster_parts(session)
-    unread = _unread_summary(session.unread_counts.unread(), session.open_conversation)
+    unread = _unread_summary(session.unread_counts.unread(), session.shown_conversation)
     while True:
         line = visible(SEPARATOR.join(filter(None, [*leading_parts, *cluster_parts, unread])))
         if not columns or width(line) <= columns or len(cluster_parts) < 2:

@@ -47,6 +47,7 @@ from coreto.output.results import Leave, Result, Sent, for_person
 from coreto.output.styles import STYLES
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.completion import is_offered
+from coreto.prompt.interpreter.destination_doubt import server_names
 from coreto.prompt.interpreter.execute import unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import Lanes
 from coreto.prompt.interpreter.input_gate import Batch, InputGate
@@ -117,6 +118,7 @@ class TerminalPrompt:
         self.leave_result: Leave | None = None
         """How the user left the prompt; None if the prompt is still running."""
         self._queues = Lanes()
+        self._queues.server_names = lambda: server_names(session.cluster.state)
         """Runs the lines in four queues: "chat", "cluster" (commands about the cluster), "here" (commands that need no
         server, faults among them) and "leave" (/quit)."""
         self._queues.on_abandon = session.on_abandon

@@ -22,6 +22,8 @@ export function recall(name) {
   }
 }
 
+export const hasTouchScreen = () => matchMedia("(pointer: coarse)").matches;
+
 export const isDark = () => (recall("theme") ? recall("theme") === "dark" : matchMedia("(prefers-color-scheme: dark)").matches);
 
 /** Use the chosen colours; without a choice, the style sheet follows the system. */

@@ -66,7 +66,7 @@ function entry(talk, place) {
   const colour = isDirect(place) ? `tinted ${personClass(place.slice(1))}` : "";
   return html`<li key=${place}><button class="chat-place ${unread ? "strong" : ""}" data-place=${place} aria-current=${place === talk.place} onClick=${() => talk.choose(place)}>
     <bdi class="chat-cut ${colour}">${place ? titleOf(place) : words.draft}</bdi><span class="end row">
-    ${place && place !== talk.destination && talk.drafts.get(place) && html`<span class="soft" role="img" aria-label=${words.draft} title=${words.draft}>✎</span>`}
+    ${place && (place !== talk.destination || talk.showsList) && talk.drafts.get(place) && html`<span class="soft" role="img" aria-label=${words.draft} title=${words.draft}>✎</span>`}
     ${hasFailed && html`<span class="bad"><${Icon} name="bad" /><span class="unseen">${words.notSent}</span></span>`}
     ${mentions > 0 && !isDirect(place) && html`<span class="num chat-mentions">@${labels.mentions}</span>`}
     ${(unread > 0 || partial) && html`<span class="num chat-unread">${labels.unread}</span><span class="unseen">${words.unreadWord}</span>`}</span></button></li>`;

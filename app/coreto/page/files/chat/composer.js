@@ -1,5 +1,6 @@
 // Where a message or a command is typed. Each conversation has its own draft.
 
+import { hasTouchScreen } from "../base/preferences.js";
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../base/view.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, titleOf } from "../texts/chat.js";
@@ -8,8 +9,6 @@ import { submitInput, trimmed } from "./input.js";
 
 const TEXT_BYTES = 4096; // as the servers count
 const COMPOSING = 229; // Safari ends a composition before the Enter that confirms it, and only this key code tells
-
-export const hasTouchScreen = () => matchMedia("(pointer: coarse)").matches;
 
 /** @param {string} text */
 const hasOpenFence = (text) => (text.match(/`{3,}/g) ?? []).length % 2 === 1;

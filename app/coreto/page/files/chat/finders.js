@@ -85,8 +85,11 @@ export function Search({ talk, text = "" }) {
     setFound(messages?.filter((one) => mayShow(one.place)).reverse() ?? null);
   };
   useEffect(() => void search(text), [text]);
+  const { channels, more_channels: hasMoreChannels } = talk.lobby;
+  const exists = (/** @type {string} */ place) => isDirect(place) || hasMoreChannels || channels.includes(place);
+  const shown = Array.isArray(found) && found.filter((one) => exists(one.place) && !talk.hidden.has(one));
   return html`<${Ask} label=${words.searchFor} button=${words.search} first=${text} act=${search} />
-    <p class="soft" role="status">${found === "searching" ? words.loading : found && (hasOlder ? words.foundNewest : words.found)(found.length)}</p>
-    ${Array.isArray(found) && found.map((one) => html`<button key=${one.index} class="chat-item chat-found" onClick=${() => talk.openAt(one)}>
+    <p class="soft" role="status">${found === "searching" ? words.loading : shown && (hasOlder ? words.foundNewest : words.found)(shown.length)}</p>
+    ${shown && shown.map((one) => html`<button key=${one.index} class="chat-item chat-found" onClick=${() => talk.openAt(one)}>
       <span><${Name} user=${one.user} /> <bdi class="soft">${titleOf(one.place)} · ${dayName(one.time)} ${minuteOf(one.time)}</bdi></span><bdi>${one.text}</bdi></button>`)}`;
 }

@@ -84,7 +84,7 @@ export function MessageMenu({ talk, message }) {
   const hideAll = async () => (await moderate(talk, "mute", { whom: user })) && moderate(talk, "hide", { whom: user });
   /** @param {string} question @param {() => unknown} act */
   const confirm = (question, act) => () => talk.change({ sheet: { kind: "confirm", question, act } });
-  return html`<p class="chat-quote"><${Name} user=${user} /> <bdi>${message.text}</bdi></p>
+  return html`<p class="chat-quote"><${Name} user=${user} /> <bdi>${talk.hidden.mask(message).text}</bdi></p>
     ${item(words.journey.show, () => talk.change({ sheet: { kind: "journey", message } }))}
     ${isOther && item(words.reply(user), () => begin(talk, `@${user} `))}
     ${isOther && !isDirect(talk.place) && item(words.writeDirectly(user), () => talk.choose(`@${user}`))}

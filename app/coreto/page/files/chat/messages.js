@@ -87,7 +87,7 @@ function notShown(talk, unsent) {
   };
   return html`<li key=${unsent.id} class="chat-said chat-unsent ${state}">
     <div class="row"><${Name} user=${unsent.user} /><time class="soft">${minuteOf(unsent.time)}</time></div>
-    <p>${textOf(talk, unsent)}${state === "waiting" && html`<span class="chat-state soft"><${Icon} name="wait" /> ${words.waiting}</span>`}
+    <p>${textOf(talk, talk.hidden.mask({ index: Infinity, ...unsent }))}${state === "waiting" && html`<span class="chat-state soft"><${Icon} name="wait" /> ${words.waiting}</span>`}
       ${state === "stored" && html`<span class="chat-state ok"><${Icon} name="ok" /></span>`}</p>
     ${state === "failed" && html`<p class="chat-why bad" role="alert"><${Icon} name="bad" /> <b>${["unknown", "no_contact"].includes(failure.code ?? "") ? words.perhapsNotSent : words.notSent}</b> ${sentenceOf(failure)}</p>
       <div class="row chat-wrap"><button class="chat-again" onClick=${again}>${isWarning ? nameTexts().sendAnyway : words.again}</button>
@@ -100,7 +100,7 @@ const withOwnText = ({ sent }, message) => (message.id === `${message.index}` ? 
 
 /** @param {Talk} talk @param {import("./types.js").Row} row @param {number | undefined} current the index of a message */
 function rowView(talk, row, current) {
-  if (row.kind === "message") return html`<${Stored} key=${row.key} talk=${talk} message=${withOwnText(talk, row.message)} isCurrent=${row.message.index === current} />`;
+  if (row.kind === "message") return html`<${Stored} key=${row.key} talk=${talk} message=${talk.hidden.mask(withOwnText(talk, row.message))} isCurrent=${row.message.index === current} />`;
   if (row.kind === "unsent") return notShown(talk, row.unsent);
   return html`<li key=${row.key} class="chat-rule ${row.kind}">${row.kind === "day" ? dayName(row.time) : chatTexts().unread(countLabel(row.count, row.isLowerBound))}</li>`;
 }

@@ -1,13 +1,13 @@
 // Protected names: the login, a person's own code, and the teacher's help.
 
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
+import { hasTouchScreen } from "../base/preferences.js";
 import { html, useEffect, useRef, useState } from "../base/view.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
 import { moderate } from "./actions.js";
 import { codeOf, keepCode } from "./codes.js";
-import { hasTouchScreen } from "./composer.js";
 import { AS_TYPED, Ask } from "./menus.js";
 import { Name } from "./messages.js";
 import { AskTeacher, NameRequests } from "./name-requests.js";

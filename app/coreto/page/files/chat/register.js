@@ -3,7 +3,7 @@
 import { Dialog } from "../base/dialog.js";
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { html, useLayoutEffect } from "../base/view.js";
-import { app, page, rememberMessage } from "../frame/app.js";
+import { app, forgetMessages, page, rememberMessage } from "../frame/app.js";
 import { addKey, addListener, addPanel, addTab } from "../frame/registry.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { lessonTexts } from "../texts/lessons.js";
@@ -52,9 +52,17 @@ addPanel({ name: "announcer", place: "over", isShown: () => page.isLive, View: (
 
 addListener((line) => {
   if (!page.isLive) return;
+  const formerChannels = talk.lobby.channels;
   talk.hear(line);
+  // The other tabs quote public messages too.
+  if (line.hello) forgetMessages(() => true); // a channel may have been deleted and created again meanwhile
+  if (line.lobby) forgetMessages(({ channel }) => formerChannels.includes(channel) && !talk.lobby.channels.includes(channel));
   for (const text of line.texts ?? []) rememberMessage(text);
-  for (const { message } of line.chat ?? []) if (message && !isDirect(message.place)) rememberMessage({ ...message, message: message.text });
+  for (const { message, channel, change } of line.chat ?? []) {
+    if (message && !isDirect(message.place)) rememberMessage({ ...message, message: message.text, channel: message.place });
+    if (change === "remove") forgetMessages((text) => text.channel === channel);
+  }
+  if (line.hidden || line.texts || line.chat) forgetMessages((text) => talk.hidden.has(text));
 });
 
 globalThis.document?.addEventListener("visibilitychange", () => document.hidden && talk.storeRead());

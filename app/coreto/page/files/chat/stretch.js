@@ -26,6 +26,8 @@ export class Stretch {
   found = 0;
   /** The log index of the last message that is shown. Later ones do not push earlier ones out. */
   heldAt = Infinity;
+  /** The channel's id, which is the log index of its creation; 0 until a page has come. */
+  created = 0;
   /** The users whose messages are kept, but not shown. @type {string[]} */
   ignored = [];
 
@@ -57,7 +59,7 @@ export class Stretch {
   /** Add a message that has just arrived; return false if it shows that others were missed. @param {Message} message */
   arrive(message) {
     const { last } = this;
-    if (this.isStale || this.hasNewer || message.index <= (last?.index ?? 0)) return true;
+    if (this.isStale || this.hasNewer || message.index <= (last?.index ?? this.created)) return true;
     if (!isDirect(message.place) && message.seq !== (last?.seq ?? 0) + 1) return false;
     if (!this.#moves && !this.#hasRoomFor([message])) this.hasNewer = true;
     else this.#merge([message], "end");
@@ -65,7 +67,8 @@ export class Stretch {
   }
 
   /** Take the latest page of the history. @param {Page} page */
-  takeLatest({ messages, more }) {
+  takeLatest({ messages, more, created = 0 }) {
+    this.created = created;
     const touches = this.last && (!more || messages[0].index <= this.last.index);
     const fits = this.#moves || this.#hasRoomFor(messages.filter((one) => one.index > (this.last?.index ?? 0)));
     if (touches && fits) {
@@ -89,7 +92,7 @@ export class Stretch {
     this.#merge(messages, "end");
   }
 
-  /** Replace messages by newer copies, because the teacher has hidden some. @param {Message[]} messages */
+  /** Replace messages by newer copies, because private ones may have become readable. @param {Message[]} messages */
   update(messages) {
     const copies = new Map(messages.map((one) => [one.index, one]));
     this.messages = this.messages.map((one) => copies.get(one.index) ?? one);

@@ -18,6 +18,8 @@ export interface Message {
 export interface Page {
   messages: Message[];
   more: boolean;
+  /** The id of a channel. */
+  created?: number;
 }
 
 export interface Failure {

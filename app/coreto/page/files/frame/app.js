@@ -103,14 +103,21 @@ export async function runCommand(line) {
   return answer;
 }
 
-/** The texts of public messages, by sender and Lamport value. A journal has no texts. @type {Map<string, string>} */
+/** @typedef {{ index: number, clock: number, user: string, message: string, channel: string }} PublicText */
+
+/** The texts of public messages, by sender and Lamport value. A journal has no texts. @type {Map<string, PublicText>} */
 const texts = new Map();
 
-/** @param {{ clock: number, user: string, message: string }} message a message of a public channel */
-export function rememberMessage({ clock, user, message }) {
-  texts.set(`${clock} ${user}`, message);
+/** @param {PublicText} text */
+export function rememberMessage(text) {
+  texts.set(`${text.clock} ${text.user}`, text);
   if (texts.size > TEXTS_MAX) texts.delete([...texts.keys()][0]);
 }
 
+/** @param {(text: PublicText) => boolean} isGone */
+export function forgetMessages(isGone) {
+  for (const [key, text] of texts) if (isGone(text)) texts.delete(key);
+}
+
 /** The text of an entry, or "" if it has none or it is not known. @param {import("../model/types.js").Entry} entry */
-export const textOf = ({ kind, stamp, user }) => (kind === "publish" && page.isLive && !page.play && !page.isScript ? (texts.get(`${stamp} ${user}`) ?? "") : "");
+export const textOf = ({ kind, stamp, user }) => (kind === "publish" && page.isLive && !page.play && !page.isScript ? (texts.get(`${stamp} ${user}`)?.message ?? "") : "");

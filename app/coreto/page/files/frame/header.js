@@ -3,6 +3,7 @@
 import { Icon, Mark } from "../base/icons.js";
 import { widthOf } from "../base/measure.js";
 import { toggleTheme } from "../base/preferences.js";
+import { keepInTab } from "../base/tab-storage.js";
 import { html, useSize } from "../base/view.js";
 import { LANGUAGES, language, setLanguage } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
@@ -17,6 +18,7 @@ const BESIDE_TABS = { min: 32, withName: 45 }; // for the mark, the verdict and 
 
 export function toggleLarge() {
   document.documentElement.classList.toggle("large", !page.isLarge);
+  keepInTab("large", page.isLarge ? "" : "yes");
   change({ isLarge: !page.isLarge, unfolded: "" });
 }
 
