@@ -2,12 +2,15 @@
 
 import csv
 import json
+from unittest import mock
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coreto.cli import main
+from coreto.texts import toml_file
+from coreto.tools.check.classes import decisions
 from coreto.tools.check.classes.decisions import Decision, DecisionsError, add_decisions, one_line, read_decisions
 from coreto.tools.check.classes.grades import Grade
 from coreto.tools.check.classes.group import GroupResults
@@ -145,3 +148,18 @@ def test_teacher_decision_is_flagged_for_review_only_if_the_submission_changed(t
     assert not warns_after_handing_in("first")
     (tmp_path / "out/decisions.toml").write_text('[[decision]]\ngroup = "g1"\nrule = "P1"\nresult = "wrong"\n', "utf-8")
     assert [warns_after_handing_in(text) for text in ("first", "second", "second")] == [False, True, True]
+
+
+@pytest.mark.parametrize(("padding", "status", "parse_count"), [(0, 1, 1), (decisions.BYTES_MAX, 2, 0)])
+def test_decisions_file_is_parsed_once_and_not_at_all_if_too_large(out, padding, status, parse_count):
+    (out / "decisions.toml").write_text(ENTRY + "#" * padding, "utf-8")
+    with mock.patch.object(toml_file, "parse", wraps=toml_file.parse) as parse:
+        assert main(["check", "folder", str(out)]) == status
+    assert sum("[[decision]]" in call.args[0] for call in parse.call_args_list) == parse_count
+
+
+def test_saved_results_with_an_unknown_rule_are_refused(out, capsys):
+    (path,) = out.glob("*.json")
+    path.write_text(path.read_text("utf-8").replace('"P23"', '"P999"'), "utf-8")
+    assert main(["check", "folder", str(out), "--lang", "en"]) == 2
+    assert "incompatible with this version" in capsys.readouterr().err

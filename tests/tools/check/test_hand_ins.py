@@ -133,6 +133,7 @@ def test_archive_beyond_a_limit_is_refused(tmp_path, monkeypatch, limit):
     monkeypatch.setattr(archives, limit, 2)
     with pytest.raises(ArchiveError, match="too large"):
         unpack(zipped(tmp_path / "g.zip", dict.fromkeys("abc", "x")), tmp_path / "in")
+    assert not list(tmp_path.glob("in/*"))  # its directory shows that, so nothing is unpacked
 
 
 @pytest.fixture

@@ -92,7 +92,7 @@ def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
             raise ArchiveError(_too_large(archive))
         parts = _parts(entry.name, archive)
         target = folder.joinpath(*parts)
-        if not parts or any(is_litter(part) or part == ".git" for part in parts):
+        if not parts or _is_left_out(parts):
             continue
         if stat.S_ISDIR(entry.mode):
             target.mkdir(parents=True, exist_ok=True)
@@ -136,13 +136,38 @@ def _parts(name: str, archive: str) -> list[str]:
 
 
 def _zip_entries(path: Path) -> Generator[_Entry]:
+    # Even reading the directory takes seconds if it has a million entries, so look at its declared count first.
+    if _declared_entry_count(path) > ENTRIES_MAX:
+        raise ArchiveError(_too_large(printable(path.name, 100)))
     with zipfile.ZipFile(path) as archive:
+        if _exceeds_limits(archive.infolist()):
+            raise ArchiveError(_too_large(printable(path.name, 100)))
         for info in archive.infolist():
             if info.flag_bits & _ZIP_ENCRYPTED:
                 raise ArchiveError(_("{file} needs a password.", file=printable(path.name, 100)))
             mode = info.external_attr >> 16  # the Unix mode; 0 if the archiver has stored none
             kind = stat.S_IFDIR if info.filename.endswith(("/", "\\")) else stat.S_IFMT(mode) or stat.S_IFREG
             yield _Entry(_zip_name(info), kind | stat.S_IMODE(mode), partial(archive.open, info))
+
+
+def _declared_entry_count(path: Path) -> int:
+    """Read a zip's end record, for which `zipfile` has no public function."""
+    with path.open("rb") as file:
+        record = zipfile._EndRecData(file)  # type: ignore[attr-defined]
+    return int(record[zipfile._ECD_ENTRIES_TOTAL]) if record else 0  # type: ignore[attr-defined]
+
+
+def _exceeds_limits(directory: list[zipfile.ZipInfo]) -> bool:
+    if len(directory) > ENTRIES_MAX:
+        return True
+    if sum(info.file_size for info in directory) <= BYTES_MAX:
+        return False
+    unpacked = (info for info in directory if not _is_left_out(re.split(r"[/\\]", info.filename)))
+    return sum(info.file_size for info in unpacked) > BYTES_MAX
+
+
+def _is_left_out(parts: list[str]) -> bool:
+    return any(is_litter(part) or part == ".git" for part in parts)
 
 
 def _zip_name(info: zipfile.ZipInfo) -> str:

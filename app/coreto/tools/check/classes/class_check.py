@@ -48,6 +48,7 @@ from coreto.tools.check.programs.report import RULES, CheckJob, CheckReport
 from coreto.tools.check.programs.runner import run_enclosed
 from coreto.tools.check.programs.sandbox import enclosing_command
 from coreto.tools.check.programs.submission import FILE, ProgramKind, SubmissionError, read_submission
+from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.rule import AnyRule, AnyVerdict, Verdict, applicable_rules, parts_of
 from coreto.tools.check.rules.system.catalogue import rules_of
 from coreto.tools.check.system.engine_run import StoppedError, SystemSetup, record_system
@@ -318,7 +319,8 @@ def read_class(folder: Path) -> list[GroupResults]:
     pages = [Path(group.page) for group in saved.groups if group.page] if saved else []
     # Pages are later written to these paths, so a tampered file must not be able to escape the folder.
     is_inside = all(page == Path(page.parent.name, PAGE) and page.parent.name != ".." for page in pages)
-    if saved is None or saved.format != SAVED_FORMAT or not is_inside:
+    has_known_rules = saved is not None and all(map(_has_known_rules, saved.groups))
+    if saved is None or saved.format != SAVED_FORMAT or not is_inside or not has_known_rules:
         raise SubmissionError(
             _(
                 "The class results in {folder} are missing, incomplete or incompatible with this version. Run the "
@@ -342,7 +344,11 @@ def _read_saved(path: Path, key: str) -> GroupResults | None:
         saved = msgspec.json.decode(path.read_bytes(), type=_SavedGroup)
     except (OSError, msgspec.DecodeError):
         return None
-    return saved.group if saved.key == key and saved.group.has_run() else None
+    return saved.group if saved.key == key and saved.group.has_run() and _has_known_rules(saved.group) else None
+
+
+def _has_known_rules(group: GroupResults) -> bool:
+    return all(verdict.rule in EVERY_RULE for verdict in (*group.verdicts(), *group.untried))
 
 
 def _reasons(reports: Sequence[CheckReport], system: SystemReport | None) -> list[str]:

@@ -21,8 +21,9 @@ import json
 import re
 import unicodedata
 from collections.abc import Sequence
+from functools import lru_cache
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Literal, NamedTuple
 
 import msgspec
 
@@ -80,6 +81,11 @@ class _File(msgspec.Struct, forbid_unknown_fields=True):
     correction: tuple[RowCorrection, ...] = ()
 
 
+class _Parsed(NamedTuple):
+    file: TomlFile
+    content: _File
+
+
 Decisions = dict[str, dict[str, Decision]]
 """The active decisions, keyed by group name (normalised with `one_line`) and then by rule."""
 
@@ -101,7 +107,7 @@ def one_line(text: str) -> str:
 def read_decisions(path: Path) -> Decisions:
     """Return the decisions in force. Raise `DecisionsError` if the file exists and cannot be used."""
     decisions: Decisions = {}
-    for entry in _parsed(_text_of(path), path).decision:
+    for entry in _parsed(_text_of(path), path).content.decision:
         group_decisions = decisions.setdefault(one_line(entry.group), {})
         rule = entry.rule.strip().upper()
         group_decisions[rule] = entry
@@ -121,9 +127,8 @@ def read_row_corrections(path: Path) -> dict[str, Corrections]:
 def corrections_with_lines(path: Path) -> list[tuple[int, RowCorrection]]:
     """Return the active corrections with their line numbers. Group names are normalised with `one_line`. Raise
     `DecisionsError` if the file exists but cannot be used."""
-    text = _text_of(path)
-    entries = _parsed(text, path).correction
-    file = TomlFile(text, path)
+    file, content = _parsed(_text_of(path), path)
+    entries = content.correction
     latest = {(one_line(entry.group), entry.row): (index, entry.meaning) for index, entry in enumerate(entries)}
     return [
         (file.line_of(("correction", index)), RowCorrection(group, row, meaning))
@@ -147,9 +152,9 @@ def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> 
     if any(isinstance(entry, RowCorrection) or entry.hand_in for entry in decisions):
         text = re.sub(r"(?m)^(\s*format\s*=\s*)1\b", rf"\g<1>{FORMAT}", text, count=1)
     text = text.rstrip("\n") + "\n" + "".join(map(_entry_text, decisions))
-    _parsed(text, path)  # after a hand-written `decision = [...]`, TOML forbids a further `[[decision]]`
     if len(raw := text.encode()) > BYTES_MAX:
         raise DecisionsError(_("{file} is full: the limit is {limit} bytes.", file=path, limit=BYTES_MAX))
+    _parsed(text, path)  # after a hand-written `decision = [...]`, TOML forbids a further `[[decision]]`
     try:
         write_whole(path.resolve(), raw)
     except OSError as error:
@@ -176,7 +181,8 @@ def _text_of(path: Path) -> str:
         raise DecisionsError(_("{file} cannot be used: {reason}", file=path, reason=reason)) from None
 
 
-def _parsed(text: str, path: Path) -> _File:
+@lru_cache(maxsize=1)  # one command asks for the decisions and the corrections several times
+def _parsed(text: str, path: Path) -> _Parsed:
     try:
         file = TomlFile(text, path)
         if isinstance(number := file.values.get("format"), int) and not 1 <= number <= FORMAT:
@@ -201,7 +207,7 @@ def _parsed(text: str, path: Path) -> _File:
         )
     except TomlError as error:
         raise DecisionsError(error.problems[0].in_file(path)) from None
-    return content
+    return _Parsed(file, content)
 
 
 def _is_valid_correction(entry: RowCorrection) -> bool:
