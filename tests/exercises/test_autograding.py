@@ -79,7 +79,7 @@ def test_interrupted_autograder_keeps_the_results_of_levels_already_passed(monke
 def test_class_junit_report_has_one_suite_per_submission_and_no_overall_grade():
     write_files({"ana.py": RIGHT, "bia.py": RIGHT + "if:"})
     assert (simulate("."), outcomes()) == (1, ["ok ok ok", "failure failure failure"])
-    assert grade(".") == (2, "error", [None])
+    assert grade(".") == (2, "error error error", [None] * 3)
 
 
 def test_flag_without_its_value_does_not_overwrite_a_solution():

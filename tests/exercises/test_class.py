@@ -165,7 +165,7 @@ def test_every_submission_gets_a_row_with_its_result(tmp_path, monkeypatch):
     ]
     assert (status, skipped) == (0, ["download/turma/ana/util.py", "download/turma/dora/lamport.py"])
     table = list(csv.reader(Path("class.csv").read_text("utf-8").splitlines()))
-    assert [row[-1] for row in table] == ["hand_in", *(row["hand_in"] for row in rows)]
+    assert [row[-3] for row in table] == ["hand_in", *(row["hand_in"] for row in rows)]
 
 
 def test_helper_module_is_not_graded_as_a_separate_submission(tmp_path, monkeypatch):

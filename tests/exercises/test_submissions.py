@@ -74,7 +74,6 @@ def test_grader_ignores_a_draft_solution_to_an_earlier_exercise(neighbours):
         ("mine.py", "lamport.py", STARTER),
         ("mine.py", "mine - Cópia (2).py", OLDER),
         ("mine.py", "part2/mine.py", RIGHT + "# a copy"),
-        ("lamport.py", "a.py", OLDER),
         ("lamport.py", "old/lamport.py", OLDER),
     ],
 )
@@ -96,10 +95,10 @@ def results(files):
         ("Ana_7_assignsubmission_file_a.py", "Ana_7_assignsubmission_file_b.py"),
     ],
 )
-def test_submission_with_two_different_solutions_is_marked_ambiguous_and_not_graded(first, second):
+def test_submission_with_two_different_solutions_has_one_row_with_both_as_candidates(first, second):
     anas, bias = entries_of({first: RIGHT, second: OLDER, "bia/mine.py": RIGHT})
-    assert (anas.file, anas.rule, bias.rule) == (None, "ambiguous", None)
-    assert f"{Path('top', first)}, {Path('top', second)}" in anas.remark
+    assert [Path(entry.name) for entry in (anas, *anas.rivals)] == [Path("top", first), Path("top", second)]
+    assert bias.rivals == ()
 
 
 @pytest.mark.parametrize("caios", [RIGHT, OLDER, STARTER, "{\\rtf1"], ids=["same", "other", "starter", "unreadable"])
@@ -115,7 +114,7 @@ def test_grader_lists_each_of_a_students_exercises_if_no_exercise_is_specified()
     assert names(roster(read_class(["."]), OUR_FILES)) == [("ana", "a.py"), ("ana", "b.py"), ("bia", "bia.py")]
 
 
-def test_package_with_an_exported_solution_and_a_draft_is_marked_ambiguous():
+def test_package_with_an_exported_solution_and_a_draft_has_both_as_candidates():
     package = {
         "__init__.py": "from .mine import *",
         "util.py": "",
@@ -123,7 +122,8 @@ def test_package_with_an_exported_solution_and_a_draft_is_marked_ambiguous():
         "draft.py": f"from . import util\n{OLDER}",
     }
     files = {f"ana/lab/{name}": source for name, source in package.items()}
-    assert results(files | {"bia.py": RIGHT})[0] == ("ana", "mine.py", "ambiguous")
+    anas, _bias = entries_of(files | {"bia.py": RIGHT})
+    assert names([anas, *anas.rivals]) == [("ana", "mine.py"), ("ana", "draft.py")]
 
 
 def test_submissions_downloaded_from_canvas_keep_their_file_names_in_the_results():
@@ -169,7 +169,7 @@ def test_zipped_package_contents_are_importable_under_the_package_name():
 
 @pytest.mark.processes
 def test_ambiguous_submission_gets_no_verdict_and_exit_status_3(capsys):
-    write_files({"top/ana/a.py": RIGHT, "top/ana/b.py": OLDER, "top/bia.py": RIGHT})
+    write_files({"top/ana/a.py": RIGHT, "top/ana/b.py": RIGHT + "1 / 0", "top/bia.py": RIGHT})
     assert main(["simulate", "top", "--seeds", "0", "--level", "1", "--json", "--lang", "en"]) == 3
     rows = json.loads(capsys.readouterr().out)["files"]
     assert [(row["result"], row["rule"]) for row in rows] == [("no verdict", "ambiguous"), ("passed", None)]
@@ -178,7 +178,7 @@ def test_ambiguous_submission_gets_no_verdict_and_exit_status_3(capsys):
 
 def test_gradescope_mode_refuses_a_folder_with_several_students_submissions():
     with pytest.raises(CommandError, match="--gradescope"):
-        graded({"ana/lamport.py": RIGHT, "bia/mine.py": OLDER})
+        graded({"Ana_1_assignsubmission_file/lamport.py": RIGHT, "Bia_2_assignsubmission_file/mine.py": OLDER})
 
 
 def test_one_students_folder_is_one_submission():

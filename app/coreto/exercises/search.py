@@ -15,7 +15,7 @@ from itertools import chain, zip_longest
 
 from coreto.exercises.catalogue import EXERCISES, Exercise, unknown_exercise_sentence
 from coreto.exercises.engine.goal import LONG_HOLD_PERIOD, LONG_HOLD_SEED
-from coreto.exercises.engine.isolation import check_nodes_alone
+from coreto.exercises.engine.isolation import check_nodes_alone, not_repeatable
 from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.judges.judge import Judge
 from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX, Schedule
@@ -260,11 +260,11 @@ class Search:
     def _simulate(self, judge: Judge, *, is_inspected: bool = False, is_audited: bool = False) -> Run:
         solution = self.solution
         solution.monitor.begin_run(judge.schedule)
-        with solution.console.as_standard_streams():
+        with solution.running():
             return simulate(solution, judge, is_inspected=is_inspected, is_audited=is_audited)
 
     def _run_copy(self, schedule: Schedule, copy: Solution) -> Run:
-        with copy.console.as_standard_streams():
+        with copy.running():
             return simulate(copy, self.exercise.judge(schedule))
 
     def _shrink(self, schedule: Schedule, run: Run) -> FailedRun:
@@ -274,7 +274,7 @@ class Search:
         shrunk = shrink(schedule, run.failure, self._run, len(run.steps), self.exercise.judge)
         failed_run = self.inspect(shrunk, is_traced=needs_lines)
         if failed_run is None:
-            raise _not_repeatable(self.solution)
+            raise not_repeatable(self.solution)
         return failed_run
 
 
@@ -289,22 +289,10 @@ def _check_repeatable(solution: Solution, judge: type[Judge], first_run: Run, se
             judge.on_unrepeatable_request()
         for first_action, second_action in zip_longest(first_step.actions, second_step.actions):
             if repr(first_action) != repr(second_action):
-                raise _not_repeatable(solution, (first_action or second_action).line)
+                raise not_repeatable(solution, (first_action or second_action).line)
     if len(first_run.steps) != len(second_run.steps):
-        raise _not_repeatable(solution)
+        raise not_repeatable(solution)
 
 
 def _request_in(step: Step) -> str | None:
     return repr((step.time, step.node, step.subject)) if step.is_client_request else None
-
-
-def _not_repeatable(solution: Solution, action_line: int | None = None) -> FailureError:
-    """Report a nondeterministic solution, pointing to the line that uses unseeded randomness or, failing that, to the
-    first action that differed."""
-    line = solution.line_of_unseeded_chance() or action_line
-    sentence = _(
-        "Two runs with the same seed behaved differently, so failures can't be reproduced. For randomness, use "
-        "functions such as random.uniform(), not random.Random(), id() or hash(). Do not call random.seed(): Coreto "
-        "sets the seed."
-    )
-    return FailureError(Failure("not-repeatable", sentence, line=line))

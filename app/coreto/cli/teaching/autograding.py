@@ -18,7 +18,7 @@ from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import reason_of, with_home
 from coreto.tools.check.classes.solution_choice import choices_by_exercise
 from coreto.tools.check.classes.solution_projects import ProjectRules
-from coreto.tools.check.classes.solution_roster import NO_NODE, Entry, graded_instead_of
+from coreto.tools.check.classes.solution_roster import NO_NODE, Entry, graded_instead_of, with_rivals
 from coreto.tools.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
 from coreto.tools.compose.folders import name_list
 
@@ -89,22 +89,22 @@ class ResultFiles:
 
 
 def only_submission(entries: list[Entry], rules: ProjectRules, our_files: OurFiles) -> Entry:
-    """Choose the file for Gradescope. A student's folder may also hold other exercises, starters and backups."""
+    """Return the one row for Gradescope. A student's folder may also hold other exercises, starters and backups."""
     found = [entry for entry in entries if entry.rule != NO_NODE]
     files = [entry.file for entry in found if entry.file]
     ours = {file.name for file in files if our_files.recognize(file.source)}
     choices = choices_by_exercise(files, rules, ours)
-    known = [rivals for rivals in choices if declared_exercise(rivals[0].source) in EXERCISES]
-    solutions = [entry for entry in found if any(entry.file in rivals for rivals in known or choices)] or found[:1]
-    if len(solutions) > 1:
+    choices = [rivals for rivals in choices if declared_exercise(rivals[0].source) in EXERCISES] or choices
+    solutions = [entry for entry in found if any(entry.file in rivals for rivals in choices)] or found[:1]
+    students = {entry.upload.student for entry in solutions if entry.upload}
+    if len(choices) > 1 or len(students) > 1:
         names = name_list([entry.name for entry in solutions])
         sentence = _(
             "--gradescope takes one solution, but found several, including {files}. For a class, use --junit or --csv.",
             files=names,
         )
         raise CommandError(sentence, USAGE)
-    (chosen,) = solutions
-    return graded_instead_of(chosen, [entry for entry in found if entry is not chosen])
+    return graded_instead_of(with_rivals(solutions), [entry for entry in found if entry not in solutions])
 
 
 def _output_path(value: str | None) -> Path | None:

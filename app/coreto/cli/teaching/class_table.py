@@ -1,7 +1,8 @@
 """`coreto simulate FOLDER`, or several files: tests the exercises of a whole class, and prints a table for the teacher.
 
-`solution_files` reads the files, `solution_roster` gives each student's submission at least one row, and `judge_class`
-runs the solutions. The table also compares how many messages each solution sends against Coreto's worked solution.
+`solution_files` reads the files, `solution_roster` gives each student's submission at least one row, `judge_class` runs
+the solutions, and `solution_verdicts` combines a student's several. The table also compares how many messages each
+solution sends against Coreto's worked solution.
 """
 
 from __future__ import annotations
@@ -37,9 +38,10 @@ from coreto.output.tables import table_lines
 from coreto.teaching.manual import documents
 from coreto.texts import N_, _
 from coreto.texts.user_text import reason_of, with_home
-from coreto.tools.check.classes.solution_files import ClassFile, Content, read_class, skipped
+from coreto.tools.check.classes.solution_files import ClassFile, Content, read_class, skipped, without_folders
 from coreto.tools.check.classes.solution_projects import ProjectRules
 from coreto.tools.check.classes.solution_roster import NO_NODE, Entry, roster
+from coreto.tools.check.classes.solution_verdicts import files_to_judge, verdict_of_row
 
 _HEADINGS = {
     "file": N_("file"),
@@ -54,6 +56,8 @@ _HEADINGS = {
     "line": N_("line"),
     "sentence": N_("first failure"),
     "hand_in": N_("hand-in"),
+    "student": N_("student"),
+    "student_id": N_("student id"),
 }
 """The columns of the CSV. With `--excel` it is for people, and the headings are in their language."""
 
@@ -66,7 +70,8 @@ Row = dict[str, str | float | None]
 def run_class(
     options: argparse.Namespace, own: OwnExercise | None = None, result_files: ResultFiles | None = None
 ) -> int:
-    """Return 2 if the exercise has a mistake; else 1 if a file fails; else 3 if a file has no verdict; else 0."""
+    """Return 2 if the exercise has a mistake, or Gradescope's submission is ambiguous; else 1 if a row fails; else 3 if
+    a row has no verdict; else 0."""
     own = own or own_exercise_of(options.due_exercise)
     due = own.exercise if own else EXERCISES.get(name_in(options.due_exercise or ""))
     assignment = _assignment(options, due, own)._replace(wants_explanations=result_files is not None)
@@ -77,20 +82,24 @@ def run_class(
         raise CommandError(_("--csv needs the name of a file in an existing folder, such as class.csv."), USAGE)
     outputs = [path for path in (csv_path, *(result_files.paths if result_files else ())) if path]
     entries, skipped_names = _read_roster(options, outputs, due, own)
-    hand_ins = [entry.file.for_judging() for entry in entries if entry.file]
+    hand_ins = [hand_in for entry in entries for hand_in in files_to_judge(entry)]
 
-    def write_results(verdicts: list[FileVerdict]) -> None:
+    def write_progress(verdicts: list[FileVerdict]) -> None:
         if result_files:
             by_name = {verdict.name: verdict for verdict in verdicts}
-            result_files.write([_verdict_to_write(entry, by_name.get(entry.name)) for entry in entries])
+            # A row with rivals has no result until all of them have finished.
+            partial = [FileVerdict(entry.name) if entry.rivals else verdict_of_row(entry, by_name) for entry in entries]
+            result_files.write(list(map(_with_exercise, entries, partial)))
 
-    verdicts, was_interrupted = _judge_until_interrupted(hand_ins, assignment, options, write_results)
-    write_results(verdicts)
-    verdicts += [_verdict_to_write(entry, None) for entry in entries if entry.rule == AMBIGUOUS]
+    file_verdicts, was_interrupted = _judge_until_interrupted(hand_ins, assignment, options, write_progress)
+    verdicts_by_name = {verdict.name: verdict for verdict in file_verdicts}
+    row_verdicts = [verdict_of_row(entry, verdicts_by_name) for entry in entries]
+    if result_files:
+        result_files.write(list(map(_with_exercise, entries, row_verdicts)))
+    verdicts = [verdict for entry, verdict in zip(entries, row_verdicts, strict=True) if entry.file]
     counted_exercises = {verdict.exercise for verdict in verdicts if verdict.exercise and verdict.messages is not None}
     solution_messages = {name: _count_messages_of_solution(name) for name in counted_exercises & EXERCISES.keys()}
-    verdicts_by_name = {verdict.name: verdict for verdict in verdicts}
-    rows = [_row(entry, verdicts_by_name.get(entry.name), solution_messages) for entry in entries]
+    rows = [_row(entry, verdict, solution_messages) for entry, verdict in zip(entries, row_verdicts, strict=True)]
     if options.json:
         show_data({"seeds": [assignment.seeds[0], assignment.seeds[-1]], "files": rows, "skipped": skipped_names})
     else:
@@ -100,9 +109,11 @@ def run_class(
         _write_csv(csv_path, rows, excel=options.excel)
     if was_interrupted:
         raise KeyboardInterrupt
-    failures = [verdict.failure for verdict in verdicts if verdict.failure]
+    failures = [verdict.failure for verdict in file_verdicts if verdict.failure]
     if mistakes := [failure for failure in failures if failure.rule == EXERCISE_MISTAKE]:
         say(mistakes[0].sentence)
+        return USAGE
+    if options.levels_gradescope is not None and rows[0]["rule"] == AMBIGUOUS:
         return USAGE
     return _exit_status(verdicts)
 
@@ -114,7 +125,7 @@ def _read_roster(
     files_by_root = read_class(options.files)
     for root_files in files_by_root.values():
         root_files[:] = [file for file in root_files if not _is_teachers(file, outputs, own)]
-    files = [file for root_files in files_by_root.values() for file in root_files]
+    files = [file for root_files in files_by_root.values() for file in without_folders(root_files)]
     our_files = OurFiles(documents(), [own.starter()] if own else [])
     library = own.file.library if own else NO_HELPERS
     is_one_student = options.levels_gradescope is not None
@@ -129,10 +140,9 @@ def _read_roster(
     return entries, skipped(rules.unused(files))
 
 
-def _verdict_to_write(entry: Entry, verdict: FileVerdict | None) -> FileVerdict:
-    if entry.file is None or verdict is None:
-        return FileVerdict(entry.name, failure=Failure(entry.rule or NO_NODE, entry.remark))
-    return replace(verdict, exercise=verdict.exercise or declared_exercise(entry.file.source), remark=entry.remark)
+def _with_exercise(entry: Entry, verdict: FileVerdict) -> FileVerdict:
+    """An autograder lists the exercise's levels even if the solution didn't load."""
+    return replace(verdict, exercise=verdict.exercise or (declared_exercise(entry.file.source) if entry.file else None))
 
 
 def _judge_until_interrupted(
@@ -208,17 +218,14 @@ def _count_messages_of_solution(name: str) -> float:
         return pool.count_messages()
 
 
-def _row(entry: Entry, verdict: FileVerdict | None, solution_messages: dict[str, float]) -> Row:
-    result = NO_SOLUTION if verdict is None else verdict.result
-    verdict = verdict or FileVerdict(entry.name)
+def _row(entry: Entry, verdict: FileVerdict, solution_messages: dict[str, float]) -> Row:
     failure = verdict.failure
-    remark = "" if entry.rule == AMBIGUOUS else entry.remark  # which is the failure
     if failure and isinstance(failure.line, HelperLine):  # the `line` column refers to the row's file
         failure = failure._replace(line=None, sentence=f"{failure.line}: {failure.sentence}")
     return {
         "file": verdict.name,
         "exercise": verdict.exercise,
-        "result": result,
+        "result": verdict.result if entry.file else NO_SOLUTION,
         "levels_passed": len(verdict.passed_levels),
         "levels": verdict.level_count,
         "messages": verdict.messages,
@@ -226,9 +233,11 @@ def _row(entry: Entry, verdict: FileVerdict | None, solution_messages: dict[str,
         "level": verdict.failed_level,
         "seed": verdict.failed_seed,
         "line": failure.line if failure else None,
-        "rule": failure.rule if failure else entry.rule,
-        "sentence": " ".join(filter(None, (remark, failure and failure.sentence, *verdict.warnings))) or None,
+        "rule": failure.rule if failure else None,
+        "sentence": " ".join(filter(None, (verdict.remark, failure and failure.sentence, *verdict.warnings))) or None,
         "hand_in": entry.hand_in,
+        "student": (entry.upload and entry.upload.student_name) or None,
+        "student_id": (entry.upload and entry.upload.platform_id) or None,
     }
 
 

@@ -2,7 +2,7 @@
 
 A real node's actions depend only on its own inputs: messages, timers, requests, its disk and its clock. So each node of
 a finished run is replayed *alone*, with the recorded inputs, in a freshly loaded copy of the solution. If it acts
-differently, it read something that another node had written.
+differently, it read something that another node had written, unless a plain repeat of the run differs too.
 """
 
 from __future__ import annotations
@@ -30,6 +30,9 @@ from coreto.exercises.trace import (
 )
 from coreto.texts import _
 
+PLAIN_REPEATS = 8
+"""How often a run must repeat exactly before its nodes are accused. A random order can come out the same by chance."""
+
 
 def check_nodes_alone(solution: Solution, judge: Judge, run: Run, rerun: Callable[[Solution], Run]) -> None:
     """Raise `FailureError` if a node of this passing run acts differently alone. `rerun` simulates all nodes again."""
@@ -46,8 +49,27 @@ def check_nodes_alone(solution: Solution, judge: Judge, run: Run, rerun: Callabl
             is_faithful_copy = failure is None or _effects(rerun(copy)) == _effects(run)
         if not is_faithful_copy:
             failure = _Replay(solution, judge, node).first_difference(steps_by_node[node])
-        if failure is not None:
-            raise FailureError(failure)
+        if failure is None:
+            continue
+        # Keeping each repeat in the list makes the next one use other addresses.
+        repeats = [rerun(solution) for _repeat in range(PLAIN_REPEATS)]
+        if any(_effects(repeat) != _effects(run) for repeat in repeats):
+            raise not_repeatable(solution, failure.line)
+        raise FailureError(failure)
+
+
+def not_repeatable(solution: Solution, action_line: int | None = None) -> FailureError:
+    """Report a nondeterministic solution, pointing to the line that uses unseeded randomness or, failing that, to the
+    first action that differed."""
+    sentence = _(
+        "Two runs with the same seed behaved differently, so failures can't be reproduced. For randomness, use "
+        "functions such as random.uniform(), not random.Random(), id() or hash(). Do not call random.seed(): Coreto "
+        "sets the seed."
+    )
+    if line := solution.line_of_unseeded_chance():
+        return FailureError(Failure("not-repeatable", sentence, line=line))
+    advice = _("The order of a set of object() values or methods depends on memory addresses, so use a list for those.")
+    return FailureError(Failure("not-repeatable", f"{sentence} {advice}", line=action_line))
 
 
 class _Replay:
@@ -64,7 +86,7 @@ class _Replay:
 
     def first_difference(self, steps: list[Step]) -> Failure | None:
         self._solution.monitor.begin_run(self._judge.schedule)
-        with self._solution.console.as_standard_streams():
+        with self._solution.running():
             for step, next_step in zip_longest(steps, steps[1:]):
                 if step.kind is StepKind.CRASH:
                     self._driver.crash()

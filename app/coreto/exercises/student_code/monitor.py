@@ -35,7 +35,7 @@ class Monitor:
         self.call_count = 0
         """The number of handler calls in this run, including the current one."""
         self.caches: dict[object, object] = {}
-        """The `functools` caches of the running node; see the `caches` module."""
+        """What the `caches` and `object_hashes` modules keep for the running node."""
         self.refusal: Failure | None = None
         self.is_tracing = False
         """Whether each step records its lines."""

@@ -83,7 +83,7 @@ class NodeDriver:
         self._timer_names: dict[str, object] = {}
         """Maps each label back to the timer's name."""
         self._caches: dict[object, object] = {}
-        """This node's `functools` caches. They are in memory, so a crash empties them."""
+        """This node's `functools` caches and object hashes. They are in memory, so a crash empties them."""
         self._last_time = 0.0
         self._steps_at_this_time = 0
         """How many earlier steps of this node had the time `_last_time`. It gives such steps different seeds."""

@@ -1,19 +1,23 @@
-"""Restores process-wide state after a solution has run in the caller's process rather than in a disposable worker."""
+"""Restores process-wide state: the loggers between runs, and the rest after a solution has run in the caller's process
+rather than in a disposable worker."""
 
 from __future__ import annotations
 
+import copy
 import linecache
 import random
 import sys
 import warnings
 from collections.abc import Collection, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 from coreto.exercises.node import Node
 
 if TYPE_CHECKING:
     import logging
+
+_LOGGER_SETTINGS = ("handlers", "filters", "level", "propagate", "disabled")
 
 
 @contextmanager
@@ -67,20 +71,48 @@ def _logging_as_in_a_new_process() -> Iterator[None]:
     pytest would capture log records from every seed."""
     import logging
 
-    settings = {logger: (logger.handlers, logger.level, logger.propagate) for logger in _loggers()}
-    disabled_level = logging.root.manager.disable
-    for logger in settings:
-        logger.handlers = [] if logger is logging.root else list(logger.handlers)
+    state = LoggingState()
+    logging.root.handlers = []
     try:
         yield
     finally:
-        for logger in _loggers():
-            logger.handlers, logger.level, logger.propagate = settings.get(logger, ([], logging.NOTSET, True))
-        logging.disable(disabled_level)  # also clears the loggers' cached levels
+        state.restore()
 
 
-def _loggers() -> list[logging.Logger]:
-    import logging
+class LoggingState:
+    """A snapshot of the process's loggers and their handlers."""
 
-    loggers = [logging.root, *logging.root.manager.loggerDict.values()]
-    return [logger for logger in loggers if isinstance(logger, logging.Logger)]
+    def __init__(self) -> None:
+        self._loggers: dict[str, logging.Logger | logging.PlaceHolder] = {}
+        self._settings: dict[logging.Logger, dict[str, Any]] = {}
+        self._handlers: set[logging.Handler] = set()
+        self._disabled_level = 0
+        if module := sys.modules.get("logging"):  # slow to load, and most solutions don't use it
+            self._loggers = dict(module.root.manager.loggerDict)
+            loggers = [logger for logger in (module.root, *self._loggers.values()) if isinstance(logger, module.Logger)]
+            self._settings = {logger: _copy_of_settings(vars(logger)) for logger in loggers}
+            self._handlers = _live_handlers()
+            self._disabled_level = module.root.manager.disable
+
+    def restore(self) -> None:
+        """Drop the loggers and close the handlers that are new. A log file per node would otherwise stay open after
+        each run, until the process ran out of file descriptors."""
+        if (module := sys.modules.get("logging")) is None:
+            return
+        for handler in _live_handlers() - self._handlers:
+            with suppress(Exception):  # the handler may be the student's own
+                handler.close()
+        module.root.manager.loggerDict = dict(self._loggers)
+        module.root.handlers, module.root.filters, module.root.level = [], [], module.WARNING
+        for logger, settings in self._settings.items():
+            vars(logger).update(_copy_of_settings(settings))
+        module.disable(self._disabled_level)  # also clears the loggers' cached levels
+
+
+def _copy_of_settings(attributes: dict[str, Any]) -> dict[str, Any]:
+    return {name: copy.copy(attributes[name]) for name in _LOGGER_SETTINGS} | {"parent": attributes["parent"]}
+
+
+def _live_handlers() -> set[logging.Handler]:
+    """Return every handler, even one that no logger has. `logging.shutdown` uses the same list."""
+    return {handler for reference in list(sys.modules["logging"]._handlerList) if (handler := reference())}

@@ -1,8 +1,9 @@
-"""Rewrites the solution's syntax tree in two ways before it runs.
+"""Rewrites the solution's syntax tree in three ways before it runs.
 
 - `for x in items` becomes `for x in __ordered__(items)`. Python orders a set of objects by their addresses, so the same
   seed would not always produce the same run. Such a set is sorted instead. Sets of numbers and strings keep Python's
   own order, because the child process that runs the solution has a fixed hash seed.
+- Each class gets the decorator `__hashed__` (see `object_hashes`), for the other ways to read a set's order.
 - Each `except` clause begins with `__caught__()`, which passes the exception to the `Monitor`. Otherwise the solution
   could swallow the `MemoryError` raised at the memory limit.
 """
@@ -17,6 +18,7 @@ from enum import Enum
 from functools import partial
 
 from coreto.exercises.student_code.monitor import Monitor
+from coreto.exercises.student_code.object_hashes import ObjectHashes
 from coreto.exercises.variables import describe
 
 _STABLE_TYPES: set[type] = {bool, int, float}
@@ -32,13 +34,19 @@ def rewrite(tree: ast.Module) -> None:
     for node in list(ast.walk(tree)):
         if isinstance(node, ast.For | ast.comprehension):
             node.iter = _call("__ordered__", node.iter, node.iter)
+        elif isinstance(node, ast.ClassDef):
+            location = node.decorator_list[0] if node.decorator_list else node
+            node.decorator_list.insert(0, ast.copy_location(ast.Name("__hashed__", ast.Load()), location))
         elif isinstance(node, ast.ExceptHandler):
             node.body.insert(0, ast.copy_location(ast.Expr(_call("__caught__", node.body[0])), node.body[0]))
 
 
-def inserted_functions(monitor: Monitor) -> dict[str, Callable[..., object]]:
+def inserted_functions(
+    monitor: Monitor, is_loading: Callable[[], bool] = lambda: False
+) -> dict[str, Callable[..., object]]:
     return {
         "__ordered__": partial(_in_repeatable_order, monitor),
+        "__hashed__": ObjectHashes(monitor, is_loading).install,
         "__caught__": lambda: monitor.note_error(sys.exception()),
     }
 

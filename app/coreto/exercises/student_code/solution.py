@@ -30,7 +30,7 @@ from coreto.exercises.student_code.debugging import Console, tagged_with_file
 from coreto.exercises.student_code.imports import UnavailableModuleError, import_function
 from coreto.exercises.student_code.module_loader import ModuleLoader, error_text
 from coreto.exercises.student_code.monitor import Monitor
-from coreto.exercises.student_code.process_state import definitions_restored
+from coreto.exercises.student_code.process_state import LoggingState, definitions_restored
 from coreto.exercises.student_code.rewrites import inserted_functions, rewrite
 from coreto.exercises.student_code.shared_state import Snapshot
 from coreto.exercises.student_code.source_clues import (
@@ -94,6 +94,7 @@ class Solution:
             yield twin
 
     def _load(self) -> None:
+        self._logging_state: LoggingState | None = None
         self.generator = LazyRandom(0)
         """The generator behind the solution's `random` module. `NodeDriver` seeds it."""
         self._uuid_generator = LazyRandom(1)
@@ -110,7 +111,7 @@ class Solution:
         self._module = ModuleType(MODULE_NAME)
         standard_import = import_function(self.monitor, self.generator, self._uuid_generator)
         self._loader = ModuleLoader(self._module, self._sources, self._execute_helper, standard_import)
-        self._builtins = vars(builtins) | inserted_functions(self.monitor)
+        self._builtins = vars(builtins) | inserted_functions(self.monitor, lambda: self._is_loading)
         self._builtins.update(
             __import__=self._import,
             breakpoint=(self._terminal and self.monitor.breakpoint_function()) or self.console.breakpoint,
@@ -122,6 +123,14 @@ class Solution:
         self.node_class = self._find_node_class()
         self.shared_state = Snapshot()
         """The state outside the nodes right after loading, for `check_nothing_is_shared`."""
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Surround one run. It starts with the loggers that the first run started with."""
+        with self.console.as_standard_streams():
+            self._logging_state = self._logging_state or LoggingState()
+            self._logging_state.restore()
+            yield
 
     def failure_of(self, error: BaseException) -> Failure:
         """Explain an exception raised by the solution.

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from coreto.exercises.explaining.explanation import Explanation
+from coreto.exercises.scratch_folder import NO_FILES, ProjectFiles
 from coreto.exercises.shrinking import FailedRun
 from coreto.exercises.source_map import NO_HELPERS, Helpers
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
@@ -31,7 +32,7 @@ SEEDS_MIN = 200
 NOT_JUDGED = "not-judged"
 """The `Failure.rule` of a file that could not be read or run. Like `TOO_SLOW`, it says nothing about the algorithm."""
 AMBIGUOUS = "ambiguous"
-"""The `Failure.rule` of a submission in which several files may be the solution."""
+"""The `Failure.rule` of a submission whose possible solutions get different results, or are too many to test."""
 _WITHOUT_VERDICT = (TOO_SLOW, PYTHON_ENDED, NOT_JUDGED, AMBIGUOUS, EXERCISE_MISTAKE)
 
 
@@ -43,6 +44,7 @@ class HandIn(NamedTuple):
     problem: str = ""
     """The reason, if the file can't be read."""
     helpers: Helpers = NO_HELPERS
+    files: ProjectFiles = NO_FILES
 
     def explain(self, failure: Failure, failed_run: FailedRun | None = None) -> str:
         return Explanation(Path(self.name), self.source, failure, failed_run).text()
@@ -114,6 +116,7 @@ def judge_class(
                 limits=limits,
                 exercise_file=assignment.exercise_file,
                 helpers=hand_in.helpers,
+                files=hand_in.files,
             )
             cancellations.callback(pool.cancel)
             futures.append(threads.submit(_judge_file, hand_in, verdict, assignment, pool))

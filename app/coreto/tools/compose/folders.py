@@ -74,6 +74,12 @@ def compose_files(files: Iterable[Path]) -> list[Path]:
 
 def files_in(folder: Path, depth: int = DEPTH_MAX) -> Iterator[Path]:
     """Yield a project's own files, relative to its folder. No link is followed to a folder, or to the outside."""
+    for _subfolder, files in files_by_folder(folder, depth):
+        yield from files
+
+
+def files_by_folder(folder: Path, depth: int = DEPTH_MAX) -> Iterator[tuple[Path, list[Path]]]:
+    """Like `files_in`, but yield each folder with its files, even if it has none."""
     for count, (current_folder, folders, files) in enumerate(os.walk(folder)):
         relative_folder = Path(current_folder).relative_to(folder)
         # A folder with `pyvenv.cfg` is a virtual environment of Python.
@@ -83,11 +89,8 @@ def files_in(folder: Path, depth: int = DEPTH_MAX) -> Iterator[Path]:
             name for name in folders if may_descend and not (name[0] == "." or is_litter(name) or name in _LIBRARIES)
         )
         if belongs_to_project:
-            yield from (
-                relative_folder / name
-                for name in sorted(files)
-                if not is_litter(name) and _is_file_in(relative_folder / name, folder)
-            )
+            paths = [relative_folder / name for name in sorted(files) if not is_litter(name)]
+            yield relative_folder, [path for path in paths if _is_file_in(path, folder)]
 
 
 def choose(files: Sequence[Path], folder: Path, part: int | None) -> ChosenFile:

@@ -1,4 +1,7 @@
-"""Chooses the solution to grade when a student has handed in several, for a class's table and for Gradescope alike."""
+"""Finds the solutions to grade when a student has handed in several, for a class's table and for Gradescope alike.
+
+A name can't tell a draft from the final version, so every *candidate* is graded.
+"""
 
 from __future__ import annotations
 
@@ -25,8 +28,8 @@ _WORK_WORDS = re.compile(
 
 
 def choices_by_exercise(files: list[ClassFile], rules: ProjectRules, ours: Collection[Path]) -> list[list[ClassFile]]:
-    """Return, for each exercise that one student has solved, the files that may be the one to grade. `ours` names the
-    unchanged starters and worked solutions."""
+    """Return, for each exercise that one student has solved, the different files that may be the solution. `ours`
+    names the unchanged starters and worked solutions."""
     files = _preferring(files, lambda file: file.name not in ours)
     backups = _backups(files)
     if any(file.content is Content.NODE and file.name not in {*ours, *backups} for file in files):
@@ -38,7 +41,7 @@ def choices_by_exercise(files: list[ClassFile], rules: ProjectRules, ours: Colle
     for file in files:
         by_exercise[_exercise_of(file) or due_name].append(file)
     groups = [by_exercise[due_name]] if rules.due and due_name in by_exercise else by_exercise.values()
-    return [_likeliest(_preferring(group, lambda file: file.name not in backups), rules) for group in groups]
+    return [_without_copies(_preferring(group, lambda file: file.name not in backups)) for group in groups]
 
 
 def _may_name_student(stem: str, rules: ProjectRules) -> bool:
@@ -57,14 +60,13 @@ def is_section(names: Collection[str], rules: ProjectRules, student_folder_count
     return count >= (2 if student_folder_count < 2 else SECTION_SIZE) or len(stems) > 2 * SECTION_SIZE
 
 
-def _likeliest(files: list[ClassFile], rules: ProjectRules) -> list[ClassFile]:
+def _without_copies(files: list[ClassFile]) -> list[ClassFile]:
     if len(files) == 1:
         return files
-    first, *others = sorted(files, key=lambda file: (not rules.has_main_name(file), len(str(file.name))))
-    if rules.has_main_name(first):
-        others = [file for file in others if not file.name.is_relative_to(first.name.parent)]
-    code = _code_of(first)
-    return [first, *(file for file in others if _code_of(file) != code)]
+    by_code: dict[frozenset[str], ClassFile] = {}
+    for file in sorted(files, key=lambda file: len(str(file.name))):  # a copy's path is usually the longer one
+        by_code.setdefault(_code_of(file), file)
+    return list(by_code.values())
 
 
 def _backups(files: list[ClassFile]) -> set[Path]:
@@ -84,9 +86,9 @@ def _exercise_of(file: ClassFile) -> str | None:
     return next(filter(None, map(declared_exercise, sources)), None)
 
 
-def _code_of(file: ClassFile) -> set[str]:
+def _code_of(file: ClassFile) -> frozenset[str]:
     sources = [file.source, *(helper.source for helper in file.helpers.values())]
-    return {fingerprint(source) or source for source in sources} | {file.problem}
+    return frozenset({fingerprint(source) or source for source in sources} | {file.problem})
 
 
 def _preferring(files: list[ClassFile], is_preferred: Callable[[ClassFile], bool]) -> list[ClassFile]:

@@ -13,11 +13,13 @@ import tempfile
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from enum import Enum, auto
-from itertools import accumulate, islice
+from itertools import accumulate, chain, islice
 from pathlib import Path
 from typing import NamedTuple
 
-from coreto.exercises.class_download import is_build_output, uploads_in
+from coreto.exercises.class_download import Upload, is_build_output, uploads_in
+from coreto.exercises.project_files import is_small_file
+from coreto.exercises.scratch_folder import NO_FILES, ProjectFiles
 from coreto.exercises.source_map import (
     NO_HELPERS,
     Helpers,
@@ -34,7 +36,7 @@ from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import UnreadableError, reason_of, with_home
 from coreto.tools.check.classes.archives import ArchiveError, archive_ending, unpack
 from coreto.tools.check.classes.hand_ins import NESTING_MAX
-from coreto.tools.compose.folders import FOLDERS_MAX, RESULTS_MARKER, files_in, is_litter, natural_sort_key
+from coreto.tools.compose.folders import FOLDERS_MAX, RESULTS_MARKER, files_by_folder, is_litter, natural_sort_key
 
 
 class NoSuchFileError(ExplainedError):
@@ -55,6 +57,9 @@ class Content(Enum):
     OTHER = auto()
     """Anything else, such as a PDF, or a notebook without a solution."""
     EMPTY_FOLDER = auto()
+    """A folder with nothing to read, high enough in the class to be a student's."""
+    FOLDER = auto()
+    """Any subfolder. It matters only for the scratch folder, where a solution may need its `logs`."""
 
 
 class ClassFile(NamedTuple):
@@ -72,6 +77,11 @@ class ClassFile(NamedTuple):
     student: Path | None = None
     """Identifies the student, if a learning platform has named the file or a folder around it."""
     path_in_download: Path | None = None
+    upload: Upload | None = None
+    data: bytes | None = None
+    """The content of a small file that isn't code."""
+    project_files: ProjectFiles = NO_FILES
+    """For a solution's scratch folder. `solution_roster` fills this in."""
 
     @property
     def shown(self) -> Path:
@@ -83,7 +93,7 @@ class ClassFile(NamedTuple):
             name: helper._replace(path=self.shown) if helper.path == self.name else helper
             for name, helper in self.helpers.items()
         }
-        return HandIn(str(self.shown), self.source, self.problem, helpers)
+        return HandIn(str(self.shown), self.source, self.problem, helpers, self.project_files)
 
 
 def read_class(names: Iterable[str]) -> dict[Path, list[ClassFile]]:
@@ -115,7 +125,7 @@ def _with_students(files_by_root: dict[Path, list[ClassFile]]) -> dict[Path, lis
     solutions: set[Path] = set()
     declared: set[Path] = set()
     for root, files in files_by_root.items():
-        for file in files:
+        for file in without_folders(files):
             paths = _paths_down_to(file.name, root)
             for path in paths:
                 entries[path.parent].add(path.name)
@@ -137,7 +147,9 @@ def _with_students(files_by_root: dict[Path, list[ClassFile]]) -> dict[Path, lis
         student = entry.with_name(upload.student)
         folder = student / f"old {upload.number}" if upload.is_replaced else student
         name = folder / (upload.name or entry.name) / file.name.relative_to(entry)
-        return file._replace(name=name if upload.name else file.name, student=student, path_in_download=file.name)
+        return file._replace(
+            name=name if upload.name else file.name, student=student, path_in_download=file.name, upload=upload
+        )
 
     if [file.name for files in files_by_root.values() for file in files] == list(files_by_root)[:1]:
         return files_by_root  # a single file finds its own helpers
@@ -152,6 +164,10 @@ def find_hand_ins(names: Iterable[str]) -> tuple[list[HandIn], list[str]]:
     """Return the files that may be solutions, and the names of the Python files without a `Node`."""
     files = in_order(file for files in read_class(names).values() for file in files)
     return [file.for_judging() for file in files if file.content in (Content.NODE, Content.UNREADABLE)], skipped(files)
+
+
+def without_folders(files: Iterable[ClassFile]) -> list[ClassFile]:
+    return [file for file in files if file.content is not Content.FOLDER]
 
 
 def in_order(files: Iterable[ClassFile]) -> list[ClassFile]:
@@ -194,12 +210,13 @@ def _read(path: Path, name: Path, nesting: int) -> list[ClassFile]:
 
 def _read_folder(folder: Path, name: Path, nesting: int) -> list[ClassFile]:
     files = []
-    for file in files_in(folder):
+    listing = dict(files_by_folder(folder))
+    for file in chain.from_iterable(listing.values()):
         # macOS adds a file `._NAME` with metadata for each file; it is no code.
         if archive_ending(file) or (_is_code(file) and not file.name.startswith("._")):
             files += _read(folder / file, name / file, nesting)
         elif not file.name.startswith("."):
-            files.append(ClassFile(name / file, Content.OTHER))
+            files.append(ClassFile(name / file, Content.OTHER, data=_small_content(folder / file)))
     used_folders = {parent for file in files for parent in (file.name, *file.name.parents)}
     # A student who has handed in an empty folder needs a row too. "*/*/" is for a class inside one more folder.
     for pattern in ("*/", "*/*/"):
@@ -207,7 +224,15 @@ def _read_folder(folder: Path, name: Path, nesting: int) -> list[ClassFile]:
             path_name = name / path.relative_to(folder)
             if path_name not in used_folders and (path.parent == folder or path_name.parent in used_folders):
                 files.append(_unused_folder(path, path_name))
-    return files or [_unused_folder(folder, name)]
+    subfolders = [ClassFile(name / subfolder, Content.FOLDER) for subfolder in listing if subfolder.parts]
+    return (files or [_unused_folder(folder, name)]) + subfolders
+
+
+def _small_content(path: Path) -> bytes | None:
+    try:
+        return path.read_bytes() if is_small_file(path) else None
+    except OSError:
+        return None
 
 
 def _unused_folder(folder: Path, name: Path) -> ClassFile:
@@ -223,8 +248,8 @@ def _read_archive(path: Path, name: Path, nesting: int) -> list[ClassFile]:
         folder = Path(scratch, "files")
         unpack(path, folder)
         files = _read(folder, name, nesting)
-    if not any(_is_code(file.name) or file.content is Content.UNREADABLE for file in files):
-        other_language = other_language_sentence(file.name for file in files)
+    if not any(_is_code(file.name) or file.content is Content.UNREADABLE for file in without_folders(files)):
+        other_language = other_language_sentence(file.name for file in without_folders(files))
         raise ArchiveError(other_language or _("{file} contains no Python file.", file=path.name))
     return files
 

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from coreto.exercises.catalogue import Exercise
-from coreto.exercises.class_download import BACKUP_FOLDER
+from coreto.exercises.class_download import BACKUP_FOLDER, Upload
 from coreto.exercises.our_files import OurFile, OurFiles
 from coreto.exercises.source_map import (
     NO_HELPERS,
@@ -25,11 +25,11 @@ from coreto.exercises.source_map import (
 )
 from coreto.exercises.student_code.helper_files import Reader, project_reader
 from coreto.exercises.student_code.source_files import other_language_sentence
-from coreto.exercises.workers.class_verdicts import AMBIGUOUS
 from coreto.texts import _
 from coreto.tools.check.classes.archives import archive_ending
 from coreto.tools.check.classes.solution_choice import choices_by_exercise, common_depth, is_section
-from coreto.tools.check.classes.solution_files import ClassFile, Content, in_order
+from coreto.tools.check.classes.solution_files import ClassFile, Content, in_order, without_folders
+from coreto.tools.check.classes.solution_neighbours import Neighbours
 from coreto.tools.check.classes.solution_projects import (
     ProjectRules,
     has_backup_name,
@@ -63,7 +63,12 @@ class Entry(NamedTuple):
     """What is to be judged, if anything."""
     remark: str = ""
     rule: str | None = None
-    """Why there is nothing to judge: `NO_NODE`, `OUR_SOLUTION` or `AMBIGUOUS`."""
+    """Why there is nothing to judge: `NO_NODE` or `OUR_SOLUTION`."""
+    rivals: tuple[Entry, ...] = ()
+    """The student's other solutions to the same exercise, which are judged too."""
+    upload: Upload | None = None
+    layout_warning: str = ""
+    """Set if an import may fail only because Coreto couldn't tell whose files are whose."""
 
 
 def roster(
@@ -76,7 +81,9 @@ def roster(
 ) -> list[Entry]:
     """Return the rows in the order of their names."""
     rules = ProjectRules(due, library)
-    download = _Download(files_by_root, our_files, rules)
+    neighbours = Neighbours(files_by_root)
+    files_by_root = {root: without_folders(files) for root, files in files_by_root.items()}
+    download = _Download(files_by_root, our_files, rules, neighbours)
     submissions = download.named_by_platform()
     for root, files in files_by_root.items():
         if unnamed := [file for file in files if file.student is None]:
@@ -89,19 +96,34 @@ def roster(
     return sorted(_without_loose_helpers(entries, rules), key=lambda entry: natural_sort_key(entry.name))
 
 
+def with_rivals(candidates: list[Entry]) -> Entry:
+    return candidates[0]._replace(rivals=tuple(candidates[1:]))
+
+
 def graded_instead_of(chosen: Entry, others: list[Entry]) -> Entry:
     if not others:
         return chosen
-    names = name_list([entry.name for entry in others])
-    remark = _("Graded {file} and ignored {others}.", file=chosen.name, others=names)
+    graded = name_list([entry.name for entry in (chosen, *chosen.rivals)])
+    remark = _(
+        "Graded {file} and ignored {others}.",
+        file=graded if chosen.rivals else chosen.name,
+        others=name_list([entry.name for entry in others]),
+    )
     return chosen._replace(remark=f"{remark} {chosen.remark}".strip())
 
 
 class _Download:
     """Splits the files into submissions. A submission is a list with an entry for each possible solution."""
 
-    def __init__(self, files_by_root: dict[Path, list[ClassFile]], our_files: OurFiles, rules: ProjectRules) -> None:
+    def __init__(
+        self,
+        files_by_root: dict[Path, list[ClassFile]],
+        our_files: OurFiles,
+        rules: ProjectRules,
+        neighbours: Neighbours,
+    ) -> None:
         self._files_by_root = files_by_root
+        self._neighbours = neighbours
         self._rules = rules
         self._files = [file for files in files_by_root.values() for file in files]
         self._names = {file.name for file in self._files}
@@ -131,9 +153,15 @@ class _Download:
         submissions = []
         for files in map(in_order, files_by_student.values()):
             solutions = self._rules.solutions(files, reader_of(files, self._names))
+            solutions = self._neighbours.with_project_files(solutions, files)
             entries = self._entries(hand_ins[str(files[0].shown)], files, solutions)
             submissions.append(
-                [entry._replace(hand_in=hand_ins.get(entry.name, Path()).name or entry.hand_in) for entry in entries]
+                [
+                    entry._replace(
+                        hand_in=hand_ins.get(entry.name, Path()).name or entry.hand_in, upload=files[0].upload
+                    )
+                    for entry in entries
+                ]
             )
         return submissions
 
@@ -152,10 +180,15 @@ class _Download:
         submissions = []
         for hand_in, its_files in _hand_ins(root, files, _students_folder(nodes, rules), is_one_student).items():
             solutions = rules.solutions(in_order(its_files), read) if read else self._isolated_solutions(its_files)
+            solutions = self._neighbours.with_project_files(solutions, files if read else its_files)
             is_loose = all(file.name.parent == hand_in.parent for file in its_files)
             if solutions or not is_loose or not all(is_test(file) or rules.is_library_copy(file) for file in its_files):
-                submissions.append(list(self._entries(hand_in, in_order(its_files), solutions)))
+                entries = list(self._entries(hand_in, in_order(its_files), solutions))
+                submissions.append(list(map(self._with_layout_warning, entries)) if is_loose and not read else entries)
         return self._as_one_project(submissions, spares, files) if read and len(submissions) > 1 else submissions
+
+    def _with_layout_warning(self, entry: Entry) -> Entry:
+        return entry._replace(layout_warning=self._neighbours.layout_warning(entry.file)) if entry.file else entry
 
     def _as_one_project(
         self, submissions: list[list[Entry]], spares: set[Path], files: list[ClassFile]
@@ -255,34 +288,26 @@ def _by_child(entries: list[Entry]) -> dict[str, list[Entry]]:
 
 
 def _one_per_exercise(entries: list[Entry], rules: ProjectRules, ours: Collection[Path]) -> list[Entry]:
-    """Keep one of a student's entries for each exercise."""
+    """Join a student's entries into one for each exercise."""
     by_name = {entry.file.name: entry for entry in entries if entry.file}
     if len(entries) == 1 or not by_name:
         return entries[:1]
     choices = choices_by_exercise([entry.file for entry in entries if entry.file], rules, ours)
     candidates = [[by_name[file.name] for file in files] for files in choices]
-    rows = [rivals[0] if len(rivals) == 1 else _ambiguous(rivals) for rivals in candidates]
+    rows = list(map(with_rivals, candidates))
     ignored = [entry for entry in entries if not any(entry in rivals for rivals in candidates)]
-    return [rows[0] if rows[0].rule else graded_instead_of(rows[0], ignored), *rows[1:]]
-
-
-def _ambiguous(rivals: list[Entry]) -> Entry:
-    sentence = _(
-        "Not graded: any of these files may be the solution: {files}. Remove the others, or test each one by itself.",
-        files=name_list([entry.name for entry in rivals]),
-    )
-    return Entry(rivals[0].hand_in, rivals[0].name, None, sentence, AMBIGUOUS)
+    return [graded_instead_of(rows[0], ignored), *rows[1:]]
 
 
 def _without_loose_helpers(entries: list[Entry], rules: ProjectRules) -> Iterator[Entry]:
     """Each file in the top folder has become a submission, even one that a solution there imports."""
-    judged = [entry.file for entry in entries if entry.file]
+    judged = [candidate.file for entry in entries for candidate in (entry, *entry.rivals) if candidate.file]
     imported = {path for file in judged for path in helper_paths(file)}
     imported |= {package for path in imported for package in path.parents}
     importers = importers_of(judged)
     for entry in entries:
         if entry.file is not None:
-            is_helper = any(
+            is_helper = not entry.rivals and any(
                 rules.is_helper_of(entry.file, importer) and importer.name not in helper_paths(entry.file)
                 for importer in importers[entry.file.name]
                 if entry.file.name in helper_paths(importer, only_importable=True)
