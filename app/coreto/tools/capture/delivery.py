@@ -34,6 +34,18 @@ def matches(subscription: AnyStr, first_frame: AnyStr) -> bool:
     return first_frame.startswith(subscription)
 
 
+def has_whole_name(topic: str, name: str, *, at_start: bool = False) -> bool:
+    """Whether a topic has this name, set off by anything but letters and digits: `ana` is in `user:ana|`, and not in
+    `canal`."""
+    start = topic.find(name)
+    while start == 0 or (start > 0 and not at_start):
+        end = start + len(name)
+        if not topic[start - 1 : start].isalnum() and not topic[end : end + 1].isalnum():
+            return True
+        start = topic.find(name, start + 1)
+    return False
+
+
 def name_in_topic(topic: str, names: Container[str]) -> str:
     """Return the channel or user that a topic stands for, or else the topic itself.
 

@@ -73,17 +73,22 @@ class Tap:
         *,
         after: Tap | None = None,
         layout: Layout | None = None,
+        has_direct: bool = True,
     ) -> None:
         """`sink` gets the events of a journal, and `on_message` each message. `names` has host names by address.
 
         `after` is a tap that has read the beginning of the same capture (the preview in `files`). This tap takes over
         its hosts and conclusions, so that they hold from the first message on. `layout` is then ignored.
+
+        `has_direct` is false if the system is known to have no direct messages.
         """
         self.messages = 0
         self._corrections = corrections = corrections or Corrections()
         self._hosts: Hosts = after._hosts if after else Hosts(corrections, layout or Layout())
         self._lamport: LamportField = after._lamport if after else LamportField(corrections.lamport)
-        self.meaning: Meaning = after.meaning if after else Meaning(self._hosts, self._lamport, corrections)
+        self.meaning: Meaning = (
+            after.meaning if after else Meaning(self._hosts, self._lamport, corrections, has_direct=has_direct)
+        )
         if after:
             self.meaning.infer(is_last=True)
             self._hosts.rewind()
@@ -247,7 +252,7 @@ class Tap:
             self._watchers.on_subscription(message, direction)
         if self._journal:
             self._journal.message(message)
-        if message.topic == self.meaning.topic and message.pattern == "publication" and message.origin is None:
+        if message.pattern == "publication" and message.origin is None and self.meaning.is_on_election_topic(message):
             self._on_election_topic(message)
         if self._on_message:
             self._on_message(message)

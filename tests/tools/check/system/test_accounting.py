@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+from coreto.tools.capture.delivery import has_whole_name
 from coreto.tools.check.reports.text_report import report_lines
 from coreto.tools.check.system.report import judge
 from tests.support.repetitions import repetitions
@@ -118,6 +119,55 @@ def test_bot_that_gets_no_replies_fails_and_leaves_at_most_one_rule_undecided(ha
     assert verdicts["P4"].result == "wrong"
     assert "bot-3" in verdicts["P4"].cause
     assert len([rule for rule, verdict in verdicts.items() if verdict.result == "no verdict"]) <= 1
+
+
+class ChannelNamedAfterItsBot:
+    class Server:
+        def channels(self):
+            return self.named("channel")
+
+    class Bot:
+        def new_channel(self):
+            return self.user
+
+
+class UserInsideATopic:
+    """The user `a` occurs in every topic, and each topic ends in a zero byte."""
+
+    class World:
+        def subscribe(self, name, topic):
+            super().subscribe(name, topic and topic + "\0")
+
+        def publish(self, name, topic, message):
+            super().publish(name, topic + "\0", message)
+
+    class Bot:
+        def start(self):
+            super().start()
+            self.user = {"bot-1": "al", "bot-2": "la"}[self.name]
+
+        def display(self, topic, message):
+            super().display(topic.removesuffix("\0"), message)
+
+
+def test_edition_without_direct_messages_reads_a_channel_named_after_its_bot_as_a_channel():
+    report = report_of(recording_of(planted(ChannelNamedAfterItsBot, 2)))
+    assert "direct" not in {row.meaning for row in report.reading}
+    assert (report.results()["P14"], report.results()["P19"]) == ("ok", "ok")
+
+
+def test_tap_and_checker_match_only_whole_names_in_topics_with_a_terminator():
+    recording = recording_of(planted(UserInsideATopic, 4))
+    assert set(report_of(recording).results().values()) == {"ok"}
+    assert recording.tap.summary().coordinator == "server-2"
+
+
+@pytest.mark.parametrize(
+    ("topic", "is_inside", "is_at_start"),
+    [("ana", 1, 1), ("ana\0", 1, 1), ("user:ana|", 1, 0), ("canal-5\0", 0, 0), ("anabel", 0, 0), ("anabel.ana", 1, 0)],
+)
+def test_name_counts_in_a_topic_only_as_a_whole(topic, is_inside, is_at_start):
+    assert (has_whole_name(topic, "ana"), has_whole_name(topic, "ana", at_start=True)) == (is_inside, is_at_start)
 
 
 def test_project_whose_topics_end_in_a_terminator_passes_every_rule():

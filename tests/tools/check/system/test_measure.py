@@ -129,7 +129,7 @@ def test_storage_rule_is_undecided_if_a_checker_request_crashed_the_server_befor
                 save = super().save
                 self.world.later(self.name, 2, lambda: save(record))
 
-    assert results_of(planted(DiesOfAList, 1))["P11"] == "no verdict"
+    assert results_of(planted(DiesOfAList, 1))["P11"] == "not reached"
 
 
 @pytest.mark.nightly("a further late start; CI has servers that miss their first announcements")

@@ -60,7 +60,7 @@ class CoordinatorWatcher:
 
     def on_message(self, message: WireMessage) -> None:
         """Take a message from or to a claimant."""
-        if message.receiver in self.claims and (message.topic == self._meaning.topic or message.origin is None):
+        if message.receiver in self.claims and (self._meaning.is_on_election_topic(message) or message.origin is None):
             self._last_heard_at[message.receiver, message.author] = message.time
         if self._pairs and message.origin is None and message.pattern == "request":
             self._check_for_step_down(message)

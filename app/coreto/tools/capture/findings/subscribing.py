@@ -24,7 +24,7 @@ from difflib import SequenceMatcher
 from functools import partial
 from itertools import pairwise
 
-from coreto.tools.capture.delivery import matches
+from coreto.tools.capture.delivery import has_whole_name, matches
 from coreto.tools.capture.findings.feeds import Feed, HostFeeds, Subscription, Tally, normalize_topic
 from coreto.tools.capture.findings.listing import Case, Findings, Key
 from coreto.tools.capture.formats.payloads import WORD_MAX, leaves
@@ -69,7 +69,7 @@ class SubscriptionWatcher:
         self._findings = findings
         self._hosts = hosts
         self._feeds_by_host = feeds_by_host
-        self._election_topic = election_topic
+        self._is_for_elections = partial(has_whole_name, name=election_topic, at_start=True)
         self._watched_subscriptions: list[Subscription] = []
         self._recent_replies: deque[WireMessage] = deque(maxlen=16)
         self._subscribed: set[tuple[Host, ...]] = set()
@@ -83,14 +83,14 @@ class SubscriptionWatcher:
         was_named = any(message.frames[0][1:] in reply.body for reply in self._recent_replies)
         subscription = Subscription(message.topic, message.time, message.id, was_named)
         self._subscribed.add((message.sender, message.receiver))
-        if message.sender_socket == "SUB" and message.topic != self._election_topic:
+        if message.sender_socket == "SUB" and not self._is_for_elections(message.topic):
             self._watched_subscriptions = [*self._watched_subscriptions[-COUNTING_MAX:], subscription]
         return subscription
 
     def expects_content(self, topic: str) -> bool:
         """Whether a topic is that of elections, or a channel: a recent request has it, other than as its kind."""
         requests = (reply.request for reply in self._recent_replies if reply.request and reply.request.kind != topic)
-        return topic == self._election_topic or any(topic in content_of(request).texts for request in requests)
+        return self._is_for_elections(topic) or any(topic in content_of(request).texts for request in requests)
 
     def on_reply(self, message: WireMessage, request: WireMessage) -> None:
         """Count the words of an answered request for each quiet subscription; they show which channels are in use."""
@@ -295,8 +295,10 @@ class SubscriptionWatcher:
         That never holds for the empty topic, or for that of elections, which are rare. Nor does it if the feed has
         carried a matching topic, which a longer subscription was credited with.
         """
-        if subscription.topic in ("", self._election_topic) or any(
-            matches(subscription.topic, topic) for topic in feed.topics
+        if (
+            not subscription.topic
+            or self._is_for_elections(subscription.topic)
+            or any(matches(subscription.topic, topic) for topic in feed.topics)
         ):
             return False
         return min(now, subscription.ended) - subscription.time >= QUIET_SECONDS

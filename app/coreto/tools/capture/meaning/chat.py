@@ -18,6 +18,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from coreto.tools.capture.corrections import Act
+from coreto.tools.capture.delivery import has_whole_name, name_in_topic
 from coreto.tools.capture.meaning.content import Content, Leaf, Path, words_in
 from coreto.tools.capture.meaning.message_kinds import Exchange, Form, Groups, Shape
 from coreto.tools.capture.meaning.words import says
@@ -35,9 +36,10 @@ _ACTS: tuple[Act, ...] = ("login", "users", "list", "create", "direct", "publish
 class ClientProtocol:
     """Infers the purpose of each kind of client request, and collects the user and channel names in the requests."""
 
-    def __init__(self, groups: Groups, posts: Sequence[Exchange]) -> None:
+    def __init__(self, groups: Groups, posts: Sequence[Exchange], *, has_direct: bool = True) -> None:
         """Infer everything at once. `groups` has the sampled requests by shape, and `posts` the sampled
-        publications."""
+        publications. `has_direct` is false if the assignment has no direct messages."""
+        self._has_direct = has_direct
         self.forms: dict[Shape, Form] = {}
         self.channels: set[str] = set()
         self.users: set[str] = set()
@@ -151,8 +153,9 @@ class ClientProtocol:
 
     def _echoed_fields(self, request: Exchange, post: Exchange) -> Iterable[tuple[Path, Path]]:
         """Yield each pair of a request's fields of which the first is in a post's topic, and the second in its text."""
-        topics = [leaf for leaf in request.names if leaf.value == post.wire.topic]
-        for channel in topics or [leaf for leaf in request.names if str(leaf.value) in post.wire.topic]:
+        name = name_in_topic(post.wire.topic, {str(leaf.value) for leaf in request.names})
+        topics = [leaf for leaf in request.names if leaf.value == name]
+        for channel in topics or [leaf for leaf in request.names if has_whole_name(post.wire.topic, str(leaf.value))]:
             for text in self._own_texts(request, channel):
                 if any(str(text.value) in published_text for published_text in post.content.texts):
                     yield channel.path, text.path
@@ -228,7 +231,8 @@ class ClientProtocol:
         for shape in remaining_shapes:
             # `is_needed`: this shape is the only one that could list channels, or the only one that could create them.
             self._find_login(shape, is_needed=[shape] in (listing_shapes, list(introduced_paths)))
-        self._find_direct()
+        if self._has_direct:
+            self._find_direct()
         for shape in self._shapes_without_form():
             if other_form := self._list_or_create_form(shape, listing_shapes, introduced_paths.get(shape)):
                 self.forms[shape] = other_form

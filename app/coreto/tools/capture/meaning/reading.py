@@ -22,7 +22,7 @@ from statistics import median_low
 from typing import NamedTuple
 
 from coreto.tools.capture.corrections import Act, Corrections, key_of
-from coreto.tools.capture.delivery import name_in_topic
+from coreto.tools.capture.delivery import has_whole_name, name_in_topic
 from coreto.tools.capture.formats.payloads import first_word
 from coreto.tools.capture.hosts import Hosts
 from coreto.tools.capture.meaning.chat import ClientProtocol
@@ -79,7 +79,10 @@ class Meaning:
     """Infers a system's protocol from its messages, and classifies each message by purpose (`act`). A reply has the
     same purpose as its request."""
 
-    def __init__(self, hosts: Hosts, lamport: LamportField, corrections: Corrections) -> None:
+    def __init__(
+        self, hosts: Hosts, lamport: LamportField, corrections: Corrections, *, has_direct: bool = True
+    ) -> None:
+        self._has_direct = has_direct
         self.is_stale = True
         """Whether the sample has something new, or the roles of the hosts have changed."""
         self.inferences = 0
@@ -174,7 +177,7 @@ class Meaning:
         groups = self._find_kinds_and_group(lanes, {*names, *(exchange.wire.topic for exchange in lanes["post"])})
         # 2. Infer the clients' requests.
         client_groups = {shape: group for shape, group in groups.items() if shape.lane == "client"}
-        chat = self._client_protocol = ClientProtocol(client_groups, lanes["post"])
+        chat = self._client_protocol = ClientProtocol(client_groups, lanes["post"], has_direct=self._has_direct)
         time_counts = [
             sum(not leaf.is_listed for leaf in answer.times)
             for exchange in lanes["client"]
@@ -212,7 +215,7 @@ class Meaning:
             outline = tuple(value)[:8]
         elif not hint and type(value) is list:
             outline = len(value)
-        return wire.sender, payload.route, wire.topic == self.topic, hint, outline
+        return wire.sender, payload.route, self.is_on_election_topic(wire), hint, outline
 
     def _is_rare(self, wire: WireMessage) -> bool:
         return self._counts.get(self._sampling_key(wire), 0) <= NEW_KIND_MAX
@@ -306,7 +309,7 @@ class Meaning:
     def lane(self, wire: WireMessage) -> Lane:
         """Return where a message goes (see `Lane`). A reply has the lane of its request."""
         if wire.pattern == "publication":
-            return "topic" if wire.topic.startswith(self.topic) else "post"
+            return "topic" if self.is_on_election_topic(wire) else "post"
         wire = first_hop(wire.request or wire)
         sender = wire.sender.role
         receiver = wire.receiver.role
@@ -317,6 +320,9 @@ class Meaning:
         if sender == "client" or (sender == "unknown" and receiver == "broker" and wire.pattern == "request"):
             return "client"
         return "peer" if receiver == "server" or (receiver == "broker" and wire.was_forwarded) else ""
+
+    def is_on_election_topic(self, wire: WireMessage) -> bool:
+        return has_whole_name(wire.topic, self.topic, at_start=True)
 
     def act(self, wire: WireMessage) -> Act:
         """Return what a message is for, or an empty string if that is not known."""

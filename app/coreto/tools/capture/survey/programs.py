@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from itertools import combinations
 from typing import NamedTuple
 
+from coreto.tools.capture.delivery import has_whole_name
 from coreto.tools.capture.hosts import is_own_name
 from coreto.tools.capture.layout import Program, SocketId, write_endpoint
 from coreto.tools.capture.meaning.words import says
@@ -323,7 +324,9 @@ class _SocketJoiner:
     # What may be joined.
 
     def _purpose(self, socket: ObservedSocket) -> _Purpose:
-        follows_elections = socket.kind == "SUB" and self._election_topic in socket.topics
+        follows_elections = socket.kind == "SUB" and any(
+            has_whole_name(topic, self._election_topic, at_start=True) for topic in socket.topics
+        )
         return _Purpose(socket.kind, socket.peer or socket, follows_elections)
 
     def _is_broker_backend(self, listener: ObservedSocket) -> bool:

@@ -71,7 +71,7 @@ class Crash(NamedTuple):
     after: SystemAction | None
     """The checker's restart of this container if that was just before, or else its latest fault, if any."""
     is_provoked: bool
-    """Whether the checker may be the cause: by one of its requests, or by stopping all servers."""
+    """Whether the checker may be the cause: by a request outside the assignment, or by stopping all servers."""
 
     @property
     def is_at_restart(self) -> bool:
@@ -88,15 +88,17 @@ def _recorded_until(recording: Recording) -> float:
 class Timeline:
     """A snapshot of a recording, which may still be running."""
 
-    def __init__(self, recording: Recording, edition: Edition, ignored_rows: Collection[str] = ()) -> None:
+    def __init__(
+        self, recording: Recording, edition: Edition, ignored_rows: Collection[str] = (), until: float = NEVER
+    ) -> None:
         """`ignored_rows` lists the keys of inferred meanings to disregard; the matching messages count as
-        unrecognised."""
+        unrecognised. The recording is read as if it had ended at `until`."""
         self.ignored_rows = ignored_rows
         self.record = recording.record
         self.corrections = recording.corrections
         self.edition = edition
-        self.recorded_until = _recorded_until(recording)
-        """When the capture reached its size limit, or `NEVER`. Nothing may be concluded from the silence after that."""
+        self.recorded_until = min(_recorded_until(recording), until)
+        """When the capture reached its size limit, or `until`. Nothing may be concluded from later silence."""
         actions = [action for action in self.record.actions if action.time <= self.recorded_until]
         stop_time = next((action.time for action in actions if action.kind == "stop" and not action.name), NEVER)
         self.reruns = [
@@ -129,7 +131,13 @@ class Timeline:
 
     def without(self, rows: Collection[str]) -> Self:
         """Return the facts recomputed without these inferred meanings."""
-        return type(self)(self._recording, self.edition, rows)
+        return type(self)(self._recording, self.edition, rows, self.recorded_until)
+
+    @cached_property
+    def before_needed_crash(self) -> Self:
+        """The facts up to `needed_crash`, without the requests that were in flight."""
+        until = self.needed_crash.time - REPLY_MARGIN_SECONDS if self.needed_crash else NEVER
+        return type(self)(self._recording, self.edition, self.ignored_rows, min(until, self.recorded_until))
 
     def _until_end(self, items: list[_Timed]) -> list[_Timed]:
         return list(items) if self.end == NEVER else [item for item in items if item.time <= self.end]
@@ -226,11 +234,11 @@ class Timeline:
 
     @cached_property
     def crashes(self) -> list[TapInput]:
-        """The error exits before the first fault that weren't caused by a checker request."""
+        """The error exits before the first fault that no improper request from the checker excuses."""
         return [
             entry
             for entry in self.exits
-            if entry.number and entry.time < self.first_fault_time and not self.fatal_request(entry)
+            if entry.number and entry.time < self.first_fault_time and not self._is_excused(entry)
         ]
 
     @cached_property
@@ -254,13 +262,42 @@ class Timeline:
         faults = [action for action in earlier_actions if action.kind in ("kill", "cut", "stop")]
         # After `end`, either all servers are stopped, or the capture is full and can't rule out a checker request.
         is_after_end = entry.time > self.end and not restarts
-        is_provoked = is_after_end or bool(self.fatal_request(entry))
+        is_provoked = is_after_end or self._is_excused(entry)
         return Crash(entry, next(reversed(restarts or faults), None), is_provoked)
 
     @cached_property
     def crashed_containers(self) -> set[str]:
         """The containers that crashed, and were not started again."""
         return {entry.name for entry in self.crashes} & self.exited_containers
+
+    @cached_property
+    def needed_crash(self) -> TapInput | None:
+        """The first crash of a program that others depend on, whatever caused it.
+
+        Nobody waits for a client, or for a program that was started again before it had exchanged any message.
+        """
+        for entry in self.exits:
+            role = self.presumed_role(entry.name)
+            if not entry.number or role == "client":
+                continue
+            earlier_messages = (message for message in self.messages if message.time <= entry.time)
+            was_in_use = any(entry.name in (message.sender, message.receiver) for message in earlier_messages)
+            if was_in_use or (role != "unknown" and entry.name in self.exited_containers):
+                return entry
+        return None
+
+    def _is_excused(self, entry: TapInput) -> bool:
+        request = self.fatal_request(entry)
+        return request is not None and not self._is_allowed(request)
+
+    def _is_allowed(self, request: Message) -> bool:
+        """Whether a checker request is one that the assignment prescribes, or of a kind that the group sends itself.
+        The others are guesses, which no program has to survive."""
+        if self.has_fixed_names and request.value_of("service"):
+            return True
+        kind = self.meaning.kind(request.wire)
+        own_requests = (message for message in self.direct_messages if message.author != VISITOR)
+        return any(message.pattern == "request" and self.meaning.kind(message.wire) == kind for message in own_requests)
 
     def starts_of(self, name: str) -> list[float]:
         return [entry.time for entry in self._events if entry.kind == "started" and entry.name == name]

@@ -291,7 +291,9 @@ class World:
     # The `RunningSystem` of the checker.
 
     def sleep(self, seconds):
-        end = self.time + (seconds if seconds < 0.2 else max(seconds, POLL_SECONDS))
+        self.run_timers_until(self.time + (seconds if seconds < 0.2 else max(seconds, POLL_SECONDS)))
+
+    def run_timers_until(self, end):
         self.deliver()
         while self.timers and self.timers[0][0] < end:
             time, _order, program, action = heapq.heappop(self.timers)

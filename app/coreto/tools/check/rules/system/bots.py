@@ -15,7 +15,7 @@ from math import prod
 from statistics import median
 
 from coreto.texts import _
-from coreto.tools.capture.delivery import matches
+from coreto.tools.capture.delivery import has_whole_name, matches
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.rules.system.rule import (
@@ -265,7 +265,7 @@ def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
         message
         for message in subscriptions
         if any(matches(message.wire.topic, topic) for topic in topics)
-        or any(channel in message.wire.topic for channel in facts.channels)
+        or any(has_whole_name(message.wire.topic, channel) for channel in facts.channels)
     ]
     if matching_subscriptions:
         return ok(

@@ -169,6 +169,8 @@ def _crashes_at_every_restart(facts: Facts, server: str) -> Conclusion | None:
     crashes = [crash for crash in facts.all_crashes if crash.exit.name == server and crash.is_at_restart]
     if not crashes or {crash.after for crash in crashes} != restarts or any(crash.is_provoked for crash in crashes):
         return None
+    if any(facts.fatal_request(crash.exit) for crash in crashes):  # it did load its files
+        return None
     first = crashes[0].exit
     # A restart policy may have brought it back.
     has_recovered = facts.answered_calls(server, first.time) or facts.has_answered_after_rerun(server)

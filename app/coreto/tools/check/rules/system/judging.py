@@ -6,6 +6,7 @@ The checker infers what a group's messages mean, and can get it wrong. When in d
 - A result stands only if it doesn't depend on a guessed meaning (`_resting_on_guess`).
 - A failure due to a missing message becomes a question if the checker may be responsible, or the capture has gaps
   (`_unless_excused`).
+- Once a program has crashed, a rule that needs it fails only on what happened before (`_unless_after_crash`).
 - An `ok` result becomes a question if one of the tap's findings contradicts it (`_unless_contradicted`).
 - A group cannot turn a failure into a pass just by correcting an inferred meaning (`_overturned_by_the_group`).
 - Evidence is attached to each question (`_with_evidence`). A question explained by another rule's failure becomes "not
@@ -38,6 +39,10 @@ GUESSES_TRIED = 8
 EXAMPLES_MAX = 3
 DEMANDS_WITHOUT_STEPS = ("members", "printing")
 """Requirements that can be evaluated from any record, even one made for an edition without them."""
+DEMANDS_ON_CONTENT = ("envelope", "format", "timestamp", "clock-field", "clock-send", "clock-receive", "printing")
+"""Requirements on what a program sends or prints, for which it needs no other program."""
+DEMANDS_ON_FILES = ("storage", "message-storage", "own-files")
+"""For these, a server needs no other server. It may still need the broker or the reference to start."""
 
 
 def conclusions(
@@ -141,7 +146,25 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
             _("However, the expected messages may be among those that Coreto could not interpret."),
             *conclusion.unless[:2],
         )
+    if facts.needed_crash and _needs(rule, facts.presumed_role(facts.needed_crash.name)):
+        return _unless_after_crash(rule, conclusion, facts, facts.needed_crash.name)
     return _unless_excused(conclusion, facts) if rule.counts_messages else conclusion
+
+
+def _needs(rule: SystemRule, crashed_role: str) -> bool:
+    if rule.demands[0] in DEMANDS_ON_FILES:
+        return crashed_role != "server"
+    return rule.demands[0] not in DEMANDS_ON_CONTENT
+
+
+def _unless_after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts, crashed_name: str) -> Conclusion:
+    """Keep a `wrong` result only if the rule was already broken before the crash. Afterwards, a correct program may
+    wait forever for the dead one, or for a third that is waiting for it."""
+    earlier_conclusion = _conclusion(rule, facts.before_needed_crash)
+    if earlier_conclusion.result == "wrong":
+        return earlier_conclusion
+    reason = _("But {name} had crashed, which may be the cause.", name=crashed_name)
+    return _as_question(conclusion, reason)._replace(needs=["P1"], fix="")
 
 
 def _unless_skipped(conclusion: Conclusion) -> Conclusion:
@@ -295,7 +318,7 @@ def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion], facts: 
         needs = causes(conclusion, frozenset([rule.number])) if conclusion.result == "no verdict" else []
         if "P1" in needs:  # identical wording lets the report list these rules on one line
             sentence = _("This rule could not be tested because a container crashed. P1 shows its error.")
-            if not facts.crashes:
+            if not facts.crashes and not facts.servers:
                 sentence = _("This rule could not be tested because no server was recognised. See P1.")
             conclusion_by_rule[rule] = Conclusion("not reached", sentence, needs=["P1"])
         elif needs:

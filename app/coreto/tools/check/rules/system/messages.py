@@ -87,7 +87,7 @@ def starts(facts: Facts) -> Conclusion:
     first = own_crashes[0].exit
     lines = last_lines(facts, first.name, first.time, CRASH_LINES)
     fix = _("read the error, and make the program survive restarts and the failure of other programs")
-    return fragile(sentence, lines=lines, fix=fix)._replace(time=first.time, skipped=conclusion.skipped)
+    return fragile(sentence, lines=lines, fix=fix)._replace(time=first.time, skipped=conclusion.skipped, is_cause=True)
 
 
 def _someone_is_served(facts: Facts) -> Conclusion:
@@ -110,13 +110,19 @@ def _describe_crashes(facts: Facts) -> Conclusion:
         name=first.name,
         status=first.number,
     )
+    if request := facts.fatal_request(first):
+        sentence = _(
+            "{name} exited with status {status} on an ordinary request from the checker, before any fault.",
+            name=first.name,
+            status=first.number,
+        )
     if others := {crash.name for crash in facts.crashes} - {first.name}:
         sentence += " " + _("These also exited with an error: {names}.", names=name_list(others))
     outputs: dict[tuple[str, ...], str] = {}
     for name, time in {crash.name: crash.time for crash in facts.crashes}.items():
         outputs.setdefault(tuple(facts.last_output(name, time, CRASH_LINES)), name)
     lines = [f"{name} | {line}" for output, name in outputs.items() for line in output]
-    return Conclusion("no verdict", sentence, lines=lines, time=first.time, is_cause=True)
+    return Conclusion("no verdict", sentence, [request] if request else [], lines, time=first.time, is_cause=True)
 
 
 def speaks_zeromq(facts: Facts) -> Conclusion:

@@ -62,7 +62,7 @@ class Conclusion(NamedTuple):
     rows: Sequence[str] = ()
     """For no verdict: the rows of the reading that are in doubt."""
     is_cause: bool = False
-    """For no verdict: whether it shows a failure, such as a crash. The rules that need this one then point to it."""
+    """Whether it shows a failure without being wrong, as for a crash. The rules that need it then point to it."""
     cases: int = 0
     """For ok: how many cases were examined."""
     skipped: Sequence[Skipped] = ()
