@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 
+import { roundAt } from "../../app/coreto/page/files/model/clocks.js";
 import { STRETCH_MAX } from "../../app/coreto/page/files/chat/stretch.js";
 import { HOME, Talk } from "../../app/coreto/page/files/chat/talk.js";
 import { coordinatorsOf, playBoth } from "../../app/coreto/page/files/model/bully.js";
@@ -143,6 +144,45 @@ const PROPERTIES = {
     const relations = SEEDS.flatMap((seed) => ["book", "course"].flatMap((rule) => [...people(seed, rule, 100)]));
     assert.equal(new Set(relations).size, 3);
     people(7, "course", 4000); // long enough for the oldest writes to be forgotten
+  },
+
+  /** Only people who are known to be there get a message. */
+  deliveries() {
+    const [writes, counter, log] = [new Writes(), new PeopleCounter("book"), []];
+    const after = (acts, delivered = {}) => {
+      for (const act of acts) {
+        log.push([1, "s3", 100 + log.length, ...act.split(" "), "geral"]);
+        writes.add(report("s3", log.length, log, log.length));
+      }
+      const events = counter.follow(writes.changes, 0, new Map(Object.entries(delivered)));
+      return events.filter(({ type }) => type === "receive").map(({ who, stamp }) => `${who} ${stamp}`);
+    };
+    const logins = ["ana", "bot", "phone", "terminal", "back"].map((user) => `login ${user}`);
+    assert.deepEqual(after([...logins, "publish ana", "publish ana"]), []);
+    assert.deepEqual(after([], { phone: 6 }), ["phone 105"]);
+    const all = after(["login back", "place back", "place terminal"], { phone: 7 });
+    assert.deepEqual(all, ["phone 105", "terminal 105", "terminal 106", "phone 106"]);
+  },
+
+  /** A large correction stays, but only beside the servers that took part in it. */
+  rounds() {
+    const round = (time, names, adjustment) => ({
+      time,
+      agreed: true,
+      clocks: names.map((name) => ({ name, offset: 0, adjustment })),
+    });
+    const rounds = [round(10, ["s1", "s2"], 5), round(20, ["s1", "s2"], 0), round(30, ["s1"], 0)];
+    const shown = (moment, ...changes) => {
+      const roles = ["s1", "s2"].map((name) => ({ name, life: "up", since: 0 })).concat(changes);
+      const state = { roles: Object.fromEntries(roles.map((role) => [role.name, { kind: "server", ...role }])) };
+      return roundAt({ rounds, spans: { faults: [] }, stateAt: () => state }, moment)?.time;
+    };
+    const killed = { name: "s2", life: "down", since: 22 };
+    const joined = { name: "s3", life: "up", since: 22 };
+    assert.deepEqual(
+      [shown(25), shown(25, killed), shown(35, killed), shown(25, joined)],
+      [10, undefined, 30, undefined],
+    );
   },
 
   programs: () => SEEDS.forEach((seed) => ["book", "course"].forEach((rule) => programs(seed, rule))),

@@ -1,6 +1,7 @@
 """Each tab in a real browser: what is on the screen is recomputed, and compared with the journal."""
 
 import json
+import re
 
 import pytest
 from msgspec.structs import replace
@@ -94,18 +95,22 @@ def check_shading(events):
 
 
 def test_lamport_tab_shows_correct_timestamp_arithmetic_and_causality_shading(browser, tmp_path):
-    more = "publish ana geral a", "publish caio geral b", "run 0.2"
+    more = "publish ana geral a", "publish caio geral b", "run 0.2", "publish ana geral c", "run 0.2"
     with tab(browser, exported(scripted(3, CHAT_SCRIPT, *more)[0], tmp_path)) as page:
         press(page, "t")
         events = events_on_screen(page)
         receipts = [event["who"] for event in events if "receive" in event["looks"]]
-        assert receipts == ["ana", "caio", "bia", "caio", "ana", "bia"]  # and none for a direct message
+        assert receipts == ["ana", "caio", "ana"]  # none for a direct message, or after a client's last sign of life
         check_sums(events, by_the_book=True)
         for place in range(len(events)):
             page.locator(".event").nth(place).press("Enter")
             check_shading(events_on_screen(page))
+        page.locator(".event.receive").last.press("Enter")
         before, came, one, value = numbers(page.inner_text(".selected .sum"))
-        assert max(before, came) + one == value == events[-1]["value"]
+        assert max(before, came) + one == value == events[-2]["value"]
+        expect(page.locator(".recounted")).to_be_visible()
+        stamp = page.evaluate("coreto.app.player.history.writes.all.at(-2).entry.stamp")
+        assert numbers(page.inner_text(".real-stamp")) == [stamp] != [came]
         page.get_by_role("button", name="Course").click()
         check_sums(events_on_screen(page), by_the_book=False)
         page.get_by_role("button", name="Programs").click()
@@ -197,6 +202,7 @@ def test_clock_tab_hides_the_last_sync_round_once_a_clock_is_skewed_again(browse
         page.evaluate("(time) => (coreto.app.player.goTo(time), coreto.app.draw())", turned.time - 0.5)
         expect(page.locator(".round .liar th")).to_have_text("s1")
         expect(page.locator(".dial[data-server=s1] .before")).to_have_text("was +5.00 s")
+        expect(page.locator(".round-age")).to_have_text(re.compile(r"round \d+, \d\ss ago"))
         go_to_end(page)
         expect(page.locator("h1")).to_contain_text("no round has compared them yet")
         expect(page.locator(".round")).to_have_count(0)

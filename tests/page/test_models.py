@@ -21,6 +21,14 @@ def test_displayed_timestamps_are_stable_and_respect_happened_before(source):
     assert model(source) == "holds"
 
 
+def test_lamport_tab_draws_no_delivery_to_a_client_that_may_have_left():
+    assert model("deliveries") == "holds"
+
+
+def test_clocks_tab_shows_no_round_of_other_servers_than_the_running_ones():
+    assert model("rounds") == "holds"
+
+
 def test_lesson_message_stays_pinned_in_the_log_tab_even_if_no_server_reports_it():
     assert model("pinned") == "holds"
 

@@ -66,6 +66,8 @@ class SharedState:
         """What the teacher has hidden (see `core.chat.moderation.hidden_messages`)."""
         self._hidden_as_of = ("", 0)
         """The cluster and the log index at which `hidden` was read."""
+        self.delivered: dict[str, int] = {}
+        """How far each user's browser has received the public messages, for the Lamport tab."""
         self.servers: tuple[str, ...] = ()
         """The names of the cluster's servers."""
         self._visible_users: set[str] | None = None
@@ -132,6 +134,7 @@ class SharedState:
         """Read the class's rules. Read channels, users and texts too, but only if they may have changed."""
         status = self._chat.background.ask("status", hidden=True)  # as the teacher, for the requests for names
         self._take_hidden(status)
+        self.delivered = self._tabs.delivered_indexes()
         if status.get("quorum") is False and cluster.service == "working":
             return  # a server that is cut off has old rules
         rules = status.get("moderation") or {}

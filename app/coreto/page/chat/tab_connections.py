@@ -77,6 +77,8 @@ class TabSession:
         self.last_seen_at = time.monotonic()
         self.user = ""
         """The user whose messages this tab receives."""
+        self.delivered_index = 0
+        """The log index of the latest public message that the tab's stream has taken for this user."""
         self._topics: set[str] = set()
         self._lock = threading.Lock()
         self._notifications: deque[dict[str, Any]] = deque(maxlen=NOTIFICATIONS_MAX)
@@ -123,6 +125,7 @@ class TabSession:
                 self.chat.unfollow(topic)
             if user != self.user:
                 self.chat.arrivals()  # discard what has arrived for the former user
+                self.delivered_index = 0
             for topic in set(last_seq_by_topic) - unchanged_topics:
                 self.chat.follow(topic, direct=topic == user, after=last_seq_by_topic[topic])
             self.user, self._topics = user, set(last_seq_by_topic)
@@ -141,6 +144,7 @@ class TabSession:
             # A publication that no server has stored is not shown.
             elif arrival.confirmed:
                 updates.append({"message": message_data(arrival, self.user)})
+                self.delivered_index = max(self.delivered_index, 0 if arrival.direct else arrival.index)
         return updates + [self._notifications.popleft() for _number in range(len(self._notifications))]
 
     def _apply_channel_change(self, channel_change: ChannelChange) -> None:
@@ -198,6 +202,11 @@ class TabSessions:
         """Return the users who have the chat open."""
         cutoff = time.monotonic() - ONLINE_SECONDS
         return sorted({session.user for session in self.all() if session.user and session.last_seen_at > cutoff})
+
+    def delivered_indexes(self) -> dict[str, int]:
+        """Return the highest `delivered_index` of each user."""
+        sessions = sorted(self.all(), key=lambda session: session.delivered_index)
+        return {session.user: session.delivered_index for session in sessions if session.delivered_index}
 
     def close_idle(self, seconds: float = IDLE_SECONDS) -> None:
         """Close the sessions of the tabs that have been idle for this long."""

@@ -45,6 +45,7 @@ export function takeLine(line) {
   if (line.ways) return takeFrame(line);
   if (line.hello) greet(line.hello);
   if (line.standing && !clusterPlayer.history.frames.length) begin(line.standing);
+  for (const [user, index] of Object.entries(line.delivered ?? {})) clusterHistory().delivered.set(user, index);
   if (line.here) page.here = line.here;
   if (line.recording) page.recording = line.recording;
   if (line.recording?.title) document.title = `${line.recording.title} · Coreto`;

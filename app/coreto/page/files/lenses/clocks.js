@@ -7,7 +7,7 @@ import { canBreak } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
 import { partOf, unknownSentences, wearsRoof } from "../frame/roles.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
-import { NARROW_SECONDS, NOTABLE_SECONDS, commonError, roundAt, roundOf, strays, turnedAt, withLiars } from "../model/clocks.js";
+import { NARROW_SECONDS, NOTABLE_SECONDS, commonError, isStopped, roundAt, roundOf, strays, turnedAt, withLiars } from "../model/clocks.js";
 import { servers, unknownServers } from "../model/cluster.js";
 import { decimal, timeOfDay } from "../texts/catalogue.js";
 import { clockTexts, signed } from "../texts/clocks.js";
@@ -17,6 +17,7 @@ import { Dials } from "./dials.js";
 /** @typedef {import("../model/clocks.js").Clock} Clock */
 
 const ROOMY_MAX = 4; // with more servers, the table has lower rows, and sums are short
+const FRESH_SECONDS = 15; // the age of an older round stands out
 const [ASK, TRIP, STRIKE, AVERAGE, ADJUST, OVER] = [1, 2, 3, 4, 5, 6];
 
 const shownEvent = () => {
@@ -24,9 +25,6 @@ const shownEvent = () => {
   const step = currentStep();
   return step ? history.rounds.find(({ time }) => time === step.time) : roundAt(history, at);
 };
-
-/** @param {import("../model/types.js").Role} role */
-const isStopped = ({ life }) => life === "down" || life === "paused";
 
 const areAllStopped = () => servers(page.state).length > 0 && servers(page.state).every(isStopped);
 
@@ -41,6 +39,13 @@ const dialsNow = () => servers(page.state).flatMap((role) => (role.ahead === nul
 /** @param {Clock} clock */
 const wasMoved = ({ correction }) => Math.abs(correction ?? 0) > NOTABLE_SECONDS;
 
+function whyNoRound() {
+  const { history, at } = app.player;
+  const lastRoundAt = history.rounds.findLast(({ time }) => time <= at)?.time ?? 0;
+  if (turnedAt(history, at) > lastRoundAt) return clockTexts().turned;
+  return lastRoundAt ? clockTexts().otherServers : clockTexts().noRound;
+}
+
 /** @param {Round | undefined} round @param {number} phase @param {boolean} isSupposed whether the liar counts */
 function sentenceOf(round, phase, isSupposed) {
   const words = clockTexts();
@@ -51,7 +56,7 @@ function sentenceOf(round, phase, isSupposed) {
   if (error && dialsNow().length === 1) return words.onlyWrong(dialsNow()[0].name, error);
   if (error && !round?.liars.length) return words.allWrong(error);
   if (!round && unknownServers(page.state).length) return words.lost(unknownServers(page.state).map(({ name }) => name));
-  if (!round) return turnedAt(app.player.history, app.player.at) ? words.turned : words.noRound;
+  if (!round) return whyNoRound();
   const liars = round.liars.map(({ name }) => name);
   if (phase < STRIKE) return phase === ASK ? words.ask(round.coordinator) : words.trip;
   if (round.average === null) return words.noMajority;
@@ -74,7 +79,9 @@ function Picture({ real, round, phase }) {
   if (!round || !real || phase === OVER) {
     const now = dialsNow().map((dial) => ({ ...dial, before: before(real, dial.name) }));
     const stopped = stoppedServers();
-    return html`${stopped ? html`<p class="stopped-servers strong">${stopped}</p>` : html`<p class="soft dials-title">${words.dialsNow}</p>`}
+    const seconds = real ? Math.max(0, Math.floor(app.player.at - real.time)) : 0;
+    const age = real && html` <span class="round-age ${seconds > FRESH_SECONDS ? "warn strong" : "soft"}">${words.round(real.number)}, ${words.ago(seconds)}</span>`;
+    return html`${stopped ? html`<p class="stopped-servers strong">${stopped}${age}</p>` : html`<p class="soft dials-title">${words.dialsNow}${age}</p>`}
       ${!areAllStopped() && html`<${Dials} dials=${now} markers=${[]} label=${words.dialsNow} />`}
       ${unknownSentences().map((text) => html`<p class="bad strong">? ${text}</p>`)}`;
   }

@@ -186,9 +186,10 @@ function ElectionLens() {
   const all = servers(page.state);
   const voters = votersOf(page.state).length;
   const won = story?.told.findLast(({ event }) => event.state === "coordinator" && event.time <= app.player.at)?.event;
+  const isCurrent = told || (page.state.coordinator && story?.winner === page.state.coordinator); // a former election's duration would mislead
   const phase = told ? phaseOf(told.event) : page.state.coordinator ? ANNOUNCEMENT + 1 : 0;
   const since = story ? beginningOf(story) : 0;
-  const time = !story || page.isScript || !(told || page.state.coordinator) ? "" : won ? words.took(won.time - since) : currentStep() && phase ? words.passed(app.player.at - since) : "";
+  const time = !story || page.isScript || !isCurrent ? "" : won ? words.took(won.time - since) : currentStep() && phase ? words.passed(app.player.at - since) : "";
   const full = Math.ceil(Math.max(RING_SECONDS_MIN, ...all.map(({ timer }) => timer?.seconds ?? 0)));
   const hasRoom = !isCramped() || (lensSize.width >= LOW_BOARD_REM.width && lensSize.height >= LOW_BOARD_REM.height);
   const isBoard = all.length <= ON_BOARD_MAX && !showsEvents && hasRoom;

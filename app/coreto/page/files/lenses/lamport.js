@@ -62,6 +62,9 @@ function rules() {
 
 const rule = () => rules().find((candidate) => candidate === selection.rule) ?? rules()[0];
 
+/** Whether real events are shown with numbers that this lens has counted itself. */
+const isRecounted = () => source() !== "sandbox" && rule() !== "wire";
+
 /** All events of people or programs that the page knows. @returns {Counted[]} */
 function countedEvents() {
   const { history, at: moment } = app.player;
@@ -70,7 +73,7 @@ function countedEvents() {
   const key = [source(), rule(), since].join();
   const counter = countersByKey.get(key) ?? new (source() === "people" ? PeopleCounter : ProgramsCounter)(rule());
   counters.set(history, countersByKey.set(key, counter));
-  if (counter instanceof PeopleCounter) return counter.follow(history.writes.changes, since);
+  if (counter instanceof PeopleCounter) return counter.follow(history.writes.changes, since, history.delivered);
   const isWhole = page.isScript || history.frames.at(-1)?.number === page.recording?.frames;
   const until = isWhole ? Infinity : history.last - PROGRAMS_LATE_SECONDS;
   return counter.follow(history.deliveries, { since, until });
@@ -125,20 +128,25 @@ function SumCard({ event, events, lanes }) {
   const { who, type, before, came, value, sent } = event;
   const ownValue = html`<b class="tinted ${laneClass(lanes, who)}">${before}</b>`;
   const title = html`<h2><span class="tinted ${laneClass(lanes, who)}">${who}</span> ${texts.does[type](event.label)}</h2>`;
+  const realValue =
+    isRecounted() &&
+    type !== "local" &&
+    html`<p class="real-stamp warn">${event.stamp ? texts.really(event.stamp) : texts.noValue}</p>`;
   if (rule() === "vector")
     return html`<div class="card selected">${title}<${VectorSum} event=${event} events=${events} /></div>`;
   if (sent) {
     const carriedValue = html`<b class="tinted ${laneClass(lanes, sent.who)}">${came}</b>`;
     return html`<div class="card selected">${title}<p class="sum">max(${ownValue}, ${carriedValue})${rule() === "book" && " + 1"} <span class="result">= ${value}</span></p>
-      ${rule() === "wire" ? html`<p>${texts.atLeast}</p>` : html`<p>${ownValue} ${texts.wasOnCounter}</p><p>${carriedValue} ${texts.cameWith(sent.who)}</p>`}</div>`;
+      ${rule() === "wire" ? html`<p>${texts.atLeast}</p>` : html`<p>${ownValue} ${texts.wasOnCounter}</p><p>${carriedValue} ${(isRecounted() ? texts.countedAt : texts.cameWith)(sent.who)}</p>`}${realValue}</div>`;
   }
   if (rule() === "wire") {
     let note = value <= before ? texts.tooLow(before) : texts.carried;
     if (!value) note = texts.noValue;
     return html`<div class="card selected">${title}<p class="sum">${value || "?"}</p><p class=${value && value <= before ? "bad" : ""}>${note}</p></div>`;
   }
+  const sendNote = isRecounted() ? texts.sendAddsOne : texts.addsOne;
   return html`<div class="card selected">${title}<p class="sum">${ownValue}${value > before && ` + 1 = ${value}`}</p>
-    <p>${type === "send" ? texts.addsOne : texts.ownEvent[rule()]}</p>${source() === "people" && type === "send" && html`<p class="soft">${texts.inLog(event.stamp)}</p>`}</div>`;
+    <p>${type === "send" ? sendNote : texts.ownEvent[rule()]}</p>${realValue}</div>`;
 }
 
 /** @param {{ events: Counted[], selected?: Counted, lanes: string[] }} props */
@@ -203,6 +211,7 @@ function LamportLens() {
       <div class="card diagram">
         <div class="row diagram-tools"><span class="either" role="group" aria-label=${texts.source}>
           ${sources().map((sourceName) => html`<button aria-pressed=${sourceName === source()} onClick=${() => choose({ source: sourceName, selected: "", holdsCard: false })}>${texts.sources[sourceName]}</button>`)}</span>
+          ${isRecounted() && html`<b class="warn recounted" title=${texts.whyRecounted}>${texts.recounted}</b>`}
           <button class="end" onClick=${restartCounting}>${texts.again}</button></div>
         ${!events.length && html`<p class="soft">${texts.empty[source()]}</p>`}
         <${Lanes} events=${events} lanes=${lanes} selected=${selected} rule=${rule()} select=${select} />

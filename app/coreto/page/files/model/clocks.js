@@ -1,6 +1,6 @@
 // A round of Berkeley's algorithm, as a table that can be checked by hand.
 
-import { inOrder, unknownServers } from "./cluster.js";
+import { inOrder, servers, unknownServers } from "./cluster.js";
 
 /** @typedef {import("./types.js").JournalEvent} JournalEvent */
 
@@ -79,15 +79,30 @@ const largestCorrection = ({ clocks }) => Math.max(0, ...clocks.map((/** @type {
 /** When somebody last turned a clock, or 0. @param {import("./history.js").History} history @param {number} moment */
 export const turnedAt = ({ spans }, moment) => spans.faults.findLast(({ told, since }) => told.event.fault === "skew" && since <= moment)?.since ?? 0;
 
+/** @param {import("./types.js").Role} role */
+export const isStopped = ({ life }) => life === "down" || life === "paused";
+
+/** Whether no server has stopped or joined since a round. @param {JournalEvent} round @param {import("./types.js").Role[]} running */
+function isAbout({ clocks, time }, running) {
+  /** @type {{ name: string, offset?: number | null }[]} */
+  const rows = clocks;
+  const hasLostOne = rows.some(({ name, offset = null }) => offset !== null && !running.some((role) => role.name === name));
+  const hasGainedOne = running.some(({ name, since }) => since > time && !rows.some((row) => row.name === name));
+  return !hasLostOne && !hasGainedOne;
+}
+
 /**
  * The round to show at a moment: the latest one with a large correction, because a quiet one follows within seconds.
- * A round says nothing about a clock that was turned after it, or whose server was lost after it.
+ * A round says nothing about a clock that was turned after it, or whose server was lost after it. Nor is it shown
+ * beside the dials of other servers than its own.
  * @param {import("./history.js").History} history
  * @param {number} moment
  */
 export function roundAt(history, moment) {
-  const since = Math.max(turnedAt(history, moment), ...unknownServers(history.stateAt(moment)).map((role) => role.since));
-  const rounds = history.rounds.filter(({ time }) => time > since);
+  const state = history.stateAt(moment);
+  const running = servers(state).filter((role) => !isStopped(role));
+  const since = Math.max(turnedAt(history, moment), ...unknownServers(state).map((role) => role.since));
+  const rounds = history.rounds.filter((round) => round.time > since && (!running.length || isAbout(round, running)));
   const recent = rounds.filter(({ time }) => time <= moment && time > moment - REMEMBERED_SECONDS);
   const latest = rounds.findLast(({ time }) => time <= moment);
   const large = Math.max(NOTABLE_SECONDS, Math.max(...recent.map(largestCorrection)) / 2);

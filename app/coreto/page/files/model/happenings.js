@@ -15,6 +15,8 @@ const ACTS_MAX = 14; // the latest things that people did, or the latest message
 const LOOKED_AT_MAX = 10 * ACTS_MAX;
 const HOME = "geral"; // the channel that everybody is in after logging in
 const ACTS = ["login", "join", "channel", "publish"]; // direct messages are private
+const SIGNS_OF_LIFE = ["publish", "message", "place", "join", "leave", "channel"]; // entries of a client that is still there
+const AWAITED_MAX = 1000; // messages for one person who shows no sign of life
 
 /** A message is known only when it has arrived, which may take a second. Its send must be counted before later events. */
 export const PROGRAMS_LATE_SECONDS = 1.5;
@@ -23,7 +25,8 @@ export const PROGRAMS_LATE_SECONDS = 1.5;
 const itemsAfter = (items, last) => items.slice(last ? items.lastIndexOf(last) + 1 : 0);
 
 /**
- * A message is sent when it enters the log. When it is committed, everybody else in its channel is assumed to get it.
+ * A message is sent when it enters the log. Nothing records that a client has left, so a member of its channel gets it
+ * only on evidence: Coreto has passed it to their browser, or they do something after its commit, other than log in again.
  * An entry that repeats a request is no event. If the first entry is rolled back instead, the second takes its place.
  */
 export class PeopleCounter extends Counter {
@@ -33,14 +36,24 @@ export class PeopleCounter extends Counter {
   #members = new Map();
   /** The events whose entries are not committed yet. @type {Counted[]} */
   #open = [];
+  /** For each person, the committed messages that they are not known to have got. @type {Map<string, Entry[]>} */
+  #awaited = new Map();
 
-  /** Count what is new. @param {import("./writes.js").Change[]} changes @param {number} since earlier events do not count */
-  follow(changes, since) {
+  /**
+   * Count what is new.
+   * @param {import("./writes.js").Change[]} changes @param {number} since earlier events do not count
+   * @param {Map<string, number>} delivered the log index of the latest message that each person's browser was sent
+   */
+  follow(changes, since, delivered = new Map()) {
     for (const { write, isCommit, time } of itemsAfter(changes, this.#last)) {
       const { entry } = write;
       const { kind, user, topic } = entry;
       if (isCommit) this.#settle(entry);
-      else this.#noteMembership(entry);
+      else {
+        if (kind === "login") this.#awaited.delete(user);
+        if (SIGNS_OF_LIFE.includes(kind)) this.#deliver(user, Infinity, time);
+        this.#noteMembership(entry);
+      }
       if (time <= since || !user || !ACTS.includes(kind) || (topic === HOME && kind !== "publish")) continue;
       const id = keyOf(entry);
       const common = { message: id, label: "", stamp: entry.stamp, entry, time };
@@ -48,12 +61,26 @@ export class PeopleCounter extends Counter {
         this.#open.push(this.add({ ...common, id, who: user, type: kind === "publish" ? "send" : "local" }));
       else if (this.hasSent(id)) {
         for (const who of this.#membersOf(topic)) {
-          if (who !== user) this.add({ ...common, id: `${id} ${who}`, who, type: "receive", isAssumed: true });
+          const awaited = this.#awaited.get(who) ?? [];
+          if (who !== user && awaited.length < AWAITED_MAX) awaited.push(entry);
+          this.#awaited.set(who, awaited);
         }
       }
     }
     this.#last = changes.at(-1);
+    for (const [who, index] of delivered) this.#deliver(who, index, this.#last?.time ?? 0);
     return this.events;
+  }
+
+  /** Count a person's receipts, up to a log index. @param {string} who @param {number} lastIndex @param {number} time */
+  #deliver(who, lastIndex, time) {
+    const awaited = this.#awaited.get(who) ?? [];
+    for (const entry of awaited.splice(0, awaited.findLastIndex(({ index }) => index <= lastIndex) + 1)) {
+      const message = keyOf(entry);
+      const common = { message, label: "", stamp: entry.stamp, entry, time };
+      if (this.hasSent(message))
+        this.add({ ...common, id: `${message} ${who}`, who, type: "receive", isAssumed: true });
+    }
   }
 
   /** An open entry is lost if the committed one has its index, or an earlier index and a later epoch. @param {Entry} committed */

@@ -71,6 +71,8 @@ export class History {
     this.refusals = [];
     /** When the chat worked again after a refusal. @type {number[]} */
     this.recoveries = [];
+    /** The log index of the latest public message that each user's browser was sent. @type {Map<string, number>} */
+    this.delivered = new Map();
     this.writes = new Writes();
     this.spans = new Spans();
     this.cursor = { place: -1, state: NOTHING };

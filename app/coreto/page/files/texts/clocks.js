@@ -8,6 +8,9 @@ export function signed(seconds, digits = 3) {
   return `${seconds > 0 && /[1-9]/.test(text) ? "+" : ""}${text}\u00a0s`;
 }
 
+/** @param {number} seconds */
+const span = (seconds) => (seconds < 60 ? `${seconds}\u00a0s` : `${Math.floor(seconds / 60)}\u00a0min`);
+
 const en = {
   tab: "Clocks",
   phases: ["Poll clocks", "Half round trip", "Drop outliers", "Average", "Adjust"],
@@ -16,6 +19,7 @@ const en = {
   noServer: "No server is running, so there is no clock to read.",
   noRound: "No round yet: a coordinator compares the clocks when it has other servers to ask.",
   stray: (/** @type {string[]} */ names) => `The ${names.length > 1 ? "clocks" : "clock"} on ${listOf(names)} ${names.length > 1 ? "are" : "is"} off. What will the next round do?`,
+  otherServers: "No round since a server stopped or joined.",
   turned: "The clocks were changed, and no round has compared them yet.",
   waiting: "The coordinator compares the clocks every few seconds. Its next round will appear here.",
   allWrong: (/** @type {number} */ seconds) => `All clocks are off by ${signed(seconds, 1)}. They agree, so no round notices.`,
@@ -44,6 +48,7 @@ const en = {
   averageMark: "average",
   withLiarMark: "with outlier",
   round: (/** @type {number} */ number) => `round ${number}`,
+  ago: (/** @type {number} */ seconds) => `${span(seconds)} ago`,
   columns: { reading: "reading", trip: "half round trip", offset: "offset", counted: "counted?", correction: "correction" },
   own: "its own",
   yes: "✓ yes",
@@ -73,6 +78,7 @@ const pt = {
   noServer: "Nenhum servidor está rodando: não há relógio para ler.",
   noRound: "Ainda não houve rodada: o coordenador compara os relógios quando tem a quem perguntar.",
   stray: (names) => `${names.length > 1 ? "Os relógios" : "O relógio"} de ${listOf(names)} ${names.length > 1 ? "estão errados" : "está errado"}. O que a próxima rodada vai fazer?`,
+  otherServers: "Nenhuma rodada desde que um servidor parou ou entrou.",
   turned: "Os relógios mudaram, e nenhuma rodada os comparou ainda.",
   waiting: "O coordenador compara os relógios a cada poucos segundos. A próxima rodada vai aparecer aqui.",
   allWrong: (seconds) => `Todos têm o mesmo desvio, ${signed(seconds, 1)}, e nenhuma rodada o detecta.`,
@@ -101,6 +107,7 @@ const pt = {
   averageMark: "média",
   withLiarMark: "com discrepante",
   round: (number) => `rodada ${number}`,
+  ago: (seconds) => `há ${span(seconds)}`,
   columns: { reading: "leitura", trip: "meia ida e volta", offset: "desvio", counted: "conta?", correction: "correção" },
   own: "o próprio",
   yes: "✓ sim",

@@ -53,7 +53,11 @@ const en = {
   reverse: "The converse is false",
   smaller: (/** @type {string} */ name, /** @type {number} */ value, /** @type {number} */ than) => `${name}'s ${value} is less than ${than}, but it cannot have caused this event.`,
   unrelated: (/** @type {string} */ name, /** @type {number} */ value) => `${name}'s ${value} is concurrent with this event, but the numbers can't show it.`,
-  inLog: (/** @type {number} */ stamp) => `In the log it is ${stamp}: servers count their messages too.`,
+  recounted: "Recounted",
+  whyRecounted: "These numbers are counted again from 0. Real timestamps are larger, as real clocks count all traffic.",
+  countedAt: (/** @type {string} */ name) => `is the number of ${name}'s send.`,
+  sendAddsOne: "A send adds 1.",
+  really: (/** @type {number} */ stamp) => `The real message carried ${stamp}.`,
   sandbox: { event: "local event", sendTo: (/** @type {string} */ from, /** @type {string} */ to) => `${from} sends to ${to}`, eventOf: (/** @type {string} */ name) => `Local event at ${name}`, deliver: "deliver", undo: "Undo", types: "types" },
 };
 
@@ -100,7 +104,11 @@ const pt = {
   reverse: "A recíproca não vale",
   smaller: (name, value, than) => `O ${value} de ${name} é menor que ${than}, mas não pode ter causado este evento.`,
   unrelated: (name, value) => `O ${value} de ${name} é concorrente com este evento: os números não mostram isso.`,
-  inLog: (stamp) => `No log, o valor é ${stamp}: inclui os envios dos servidores.`,
+  recounted: "Recontagem",
+  whyRecounted: "Estes números são contados de novo, do 0. Os timestamps reais são maiores, pois os relógios reais contam todo o tráfego.",
+  countedAt: (name) => `é o número do envio de ${name}.`,
+  sendAddsOne: "Todo envio soma 1.",
+  really: (stamp) => `A mensagem real levou ${stamp}.`,
   sandbox: { event: "evento", sendTo: (from, to) => `${from} envia para ${to}`, eventOf: (name) => `Um evento de ${name}`, deliver: "entregar", undo: "Desfazer", types: "digita" },
 };
 
