@@ -7,6 +7,7 @@ a server, as in "s1 starts a pre-vote: it has not heard from a coordinator".
 from __future__ import annotations
 
 from collections.abc import Mapping
+from datetime import UTC, datetime
 
 from coreto.texts import N_, _
 
@@ -130,6 +131,14 @@ def describe_unfit_reason(cause: str, seconds: float, best_seconds: float) -> st
         return cause
     time, best = (f"{max(measured * 1000, 1):.0f} ms" for measured in (seconds, best_seconds))
     return _(UNFIT_REASONS[cause], time=time, best=best)
+
+
+def utc_moment(seconds: float) -> str:
+    """Return a Unix time as a date and time in UTC, or as a number if no calendar has it."""
+    try:
+        return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M:%S")
+    except (ValueError, OverflowError, OSError):
+        return f"{seconds:g}"
 
 
 def write_span(seconds: float) -> str:

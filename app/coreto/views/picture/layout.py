@@ -14,7 +14,6 @@ from __future__ import annotations
 import bisect
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from datetime import UTC, datetime
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -22,6 +21,7 @@ import msgspec
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event
+from coreto.journal.event_sentences import utc_moment
 from coreto.journal.tapped_events import is_tapped
 from coreto.journal.traffic_events import Message, Received, Sent
 from coreto.texts import N_, _
@@ -202,7 +202,7 @@ def _lanes(selection: Selection) -> list[str]:
 
 def _natural_sort_key(name: str) -> list[tuple[int, str]]:
     """Return a sort key that puts s10 after s9."""
-    return [(int(part), "") if part.isdecimal() else (0, part) for part in re.split(r"(\d+)", name)]
+    return [(int(part), "") if part.isdecimal() else (0, part) for part in re.split(r"(\d{1,18})", name)]
 
 
 class _RowAssigner:
@@ -333,7 +333,7 @@ def _subtitle(selection: Selection, until: float) -> str:
     events = selection.history.events
     if not events:
         return _("no events in this period")
-    start_time = datetime.fromtimestamp(events[0].time, UTC).strftime("%Y-%m-%d %H:%M:%S")
+    start_time = utc_moment(events[0].time)
     span = _("{seconds} s, starting at {moment} UTC", seconds=f"{until - events[0].time:.3f}", moment=start_time)
     return f"{selection.window.caption}: {span}" if selection.window.caption else span
 

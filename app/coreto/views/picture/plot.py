@@ -10,9 +10,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
-from datetime import UTC, datetime
 from typing import NamedTuple
 
+from coreto.journal.event_sentences import utc_moment
 from coreto.texts import _
 from coreto.views.picture.faults import FaultPeriod
 from coreto.views.picture.series import Axis, Curve, Panel, Point, Series, axis_for, write_number
@@ -68,7 +68,7 @@ def place_plot(series: Series, title: str) -> Sheet:
     tags, tag_rows = _tags(series)
     top = HEADER_HEIGHT + tag_rows * TAG_HEIGHT + 8
     bottom = top + len(series.panels) * (TITLE_HEIGHT + PANEL_HEIGHT + PANEL_GAP) - PANEL_GAP
-    start_label = datetime.fromtimestamp(series.start_time, UTC).strftime("%Y-%m-%d %H:%M:%S")
+    start_label = utc_moment(series.start_time)
     subtitle = _("{seconds} s, starting at {moment} UTC", seconds=f"{series.seconds:.1f}", moment=start_label)
     shapes: list[Shape] = [Text(24, 32, title, "ink", size=LARGE, bold=True), Text(24, 52, subtitle, "faint")]
     shapes += [*_bands(series, top - 4, bottom), *tags]

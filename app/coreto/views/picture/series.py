@@ -294,9 +294,9 @@ def _lamport_panel(events: Sequence[Event], start_time: float, _seconds: float) 
             if incarnations.setdefault(event.lane, incarnation_of(event)) != incarnation_of(event):
                 incarnations[event.lane] = incarnation_of(event)
                 pieces[event.lane].append([])
-            pieces[event.lane][-1].append((event.time - start_time, float(event.clock)))
+            pieces[event.lane][-1].append((event.time - start_time, float(_within_limit(event.clock))))
         elif event.role == "server" and event.clock:
-            pieces[event.lane][-1].append((event.time - start_time, float(event.clock)))
+            pieces[event.lane][-1].append((event.time - start_time, float(_within_limit(event.clock))))
         elif isinstance(event, ev.RoleEnded) and event.name in pieces:
             pieces[event.name].append([])
     return Panel("lamport", _title("lamport"), "", _curves(pieces))
@@ -437,6 +437,8 @@ def _value(point: Point) -> float:
 
 
 NICE_STEPS = (1.0, 2.0, 5.0, 10.0)
+VALUE_MAX = 1e30
+"""Only a damaged journal has larger values. They are drawn at this one, so that no calculation overflows."""
 GRID_LINES = 5
 """Approximate number of grid lines on an axis."""
 
@@ -452,7 +454,7 @@ class Axis(msgspec.Struct, frozen=True):
         """Return the position of a value on the axis, from 0 to 1."""
         low = self._scaled(self.low)
         high = self._scaled(self.high)
-        return (self._scaled(value) - low) / (high - low) if high > low else 0.5
+        return (self._scaled(_within_limit(value)) - low) / (high - low) if high > low else 0.5
 
     def ticks(self) -> list[float]:
         """Return the values at which a grid line is drawn."""
@@ -479,8 +481,8 @@ class Axis(msgspec.Struct, frozen=True):
 
 def axis_for(values: list[float], scale: Scale) -> Axis:
     """Return an axis that includes all values and ends at round numbers."""
-    low = min(values, default=0.0)
-    high = max(values, default=1.0)
+    low = _within_limit(min(values, default=0.0))
+    high = _within_limit(max(values, default=1.0))
     if scale == "logarithmic":
         low_exponent = math.floor(math.log10(max(low, 1e-3)))
         high_exponent = math.ceil(math.log10(max(high, 1e-2)))
@@ -493,6 +495,10 @@ def axis_for(values: list[float], scale: Scale) -> Axis:
     first_line = math.floor(low / step)
     last_line = max(math.ceil(high / step), first_line + 1)
     return Axis(first_line * step, last_line * step, scale)
+
+
+def _within_limit(value: float) -> float:
+    return min(max(value, -VALUE_MAX), VALUE_MAX)
 
 
 def nice_step(minimum: float) -> float:

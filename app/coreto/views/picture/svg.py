@@ -9,6 +9,7 @@ of lines. A shape's `title` is its tooltip.
 from __future__ import annotations
 
 import unicodedata
+from bisect import bisect_right
 from math import fsum
 from typing import NamedTuple
 from xml.etree import ElementTree
@@ -236,9 +237,11 @@ def shortened(text: str, max_width: float, size: float) -> str:
     """Shorten `text` to the width `max_width`, with an ellipsis."""
     if text_width(text, size) <= max_width:
         return text
-    while text and text_width(text + "…", size) > max_width:
-        text = text[:-1]
-    return text.rstrip() + "…"
+    # No character is narrower than those in `_NARROW`, so no longer prefix can fit.
+    length_max = min(len(text), int(max_width / text_width(_NARROW[0], size)) + 1)
+    lengths = range(1, length_max + 1)
+    length = bisect_right(lengths, max_width, key=lambda length: text_width(text[:length] + "…", size))
+    return text[:length].rstrip() + "…"
 
 
 def _relative_width(character: str) -> float:
