@@ -16,7 +16,8 @@ from coreto.net import cancellation
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
 from coreto.wire.publication import write_announcement
-from coreto.wire.timestamps import TimestampKind
+from coreto.wire.replies import read_integer
+from coreto.wire.timestamps import TimestampKind, as_clock
 
 AGREE_SECONDS = 8.0
 """Maximum wait for the servers to agree on a coordinator."""
@@ -92,7 +93,10 @@ def _majority_coordinator(replies: Sequence[ServerAnswer]) -> Coordinator | None
 def _agreed_coordinator(statuses: Sequence[ServerAnswer]) -> Coordinator | None:
     """Return the coordinator that all servers which answered follow, or None if they differ or follow none."""
     coordinators = {
-        Coordinator(str(status.get("coordinator") or ""), int(status.get("epoch")))
+        Coordinator(
+            str(status.get("coordinator") or ""),
+            as_clock(status.get("epoch")) or read_integer(status.get("epoch")) or 0,
+        )
         for status in statuses
         if status.get("epoch") is not None
     }

@@ -38,6 +38,7 @@ from coreto.client.inbox import ChannelChange, InboxWorker, Received
 from coreto.client.membership import Members, Membership
 from coreto.client.reference_list import ListedServer, find, read_list
 from coreto.client.session_driver import SessionDriver
+from coreto.client.unreadable import reading_reply
 from coreto.core.client.inbox import LATEST
 from coreto.core.client.session import RequestResult
 from coreto.core.health.check import ClusterCheck, Memory
@@ -52,6 +53,7 @@ from coreto.texts import _
 from coreto.texts.flag_advice import usable_advice
 from coreto.wire.envelope import names_in, read_reply, write_request
 from coreto.wire.name_codes import new_code
+from coreto.wire.replies import ClaimReply, ClassStatus, ModerationReply, list_maps, read_as, read_names
 from coreto.wire.timestamps import TimestampKind
 
 NO_REFERENCE = "no_reference"
@@ -228,12 +230,20 @@ class NetworkChat(Client):
     def _request_server_list(self, timeout_ms: int) -> list[dict[str, Any]]:
         reference = self.directory.address_of("reference", self._reference)
         timeout_ms = self.directory.extended_timeout_ms(timeout_ms)
-        return list(ask_reference(self._context, reference, "list", self._timestamp, timeout_ms).get("list", []))
+        data = ask_reference(self._context, reference, "list", self._timestamp, timeout_ms)
+        with reading_reply(reference, "list"):
+            return list_maps(data.get("list"))
 
     def _live_servers(self) -> list[ListedServer]:
         return read_list(self.servers())
 
     # Protected names.
+
+    def claim(self, user: str, code: str) -> dict[str, Any]:
+        data = super().claim(user, code)
+        with reading_reply(self.address, "claim"):
+            read_as(ClaimReply, data)
+        return data
 
     def is_protected(self, user: str) -> bool:
         with self._admin_lock:
@@ -246,7 +256,7 @@ class NetworkChat(Client):
         checking who they are. They may then write under the name, but cannot read its earlier private messages.
         """
         reply = self.ask("users", limit=1)  # the list of users itself is not needed
-        return list(reply.get("admitted", ()))
+        return read_names(reply.get("admitted"))
 
     def has_code(self, user: str, code: str) -> bool:
         """Whether this is the code of a name now. Uses `background`."""
@@ -265,7 +275,10 @@ class NetworkChat(Client):
 
     def current_status(self) -> dict[str, Any]:
         """Return the coordinator's status, which reflects every acknowledged write. A follower's may not yet."""
-        return self._ask_as_admin("status", level="linear")
+        data = self._ask_as_admin("status", level="linear")
+        with reading_reply(self.address, "status"):
+            read_as(ClassStatus, data)
+        return data
 
     def election(self) -> dict[str, Any]:
         return self._ask_as_admin("election")
@@ -410,7 +423,10 @@ class NetworkChat(Client):
 
     def moderate(self, action: str, *, user: str = "", number: int = 0) -> dict[str, Any]:
         """Limit what users can write, or hide messages (see `wire.services.Moderate`); return the data of the reply."""
-        return self.ask("moderate", action=action, user=user, number=number)
+        data = self.ask("moderate", action=action, user=user, number=number)
+        with reading_reply(self.address, "moderate"):
+            read_as(ModerationReply, data)
+        return data
 
     def renew_code(self, user: str) -> str:
         """As the teacher, give a name a new code, and return it."""
@@ -503,7 +519,8 @@ def ask_reference(
                 ),
                 rule=NO_REFERENCE,
             )
-        _service, data = read_reply(socket.recv_multipart()[-1])
+        with reading_reply(address, service):
+            _service, data = read_reply(socket.recv_multipart()[-1])
         return data
     finally:
         socket.close()

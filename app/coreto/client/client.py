@@ -42,6 +42,7 @@ from coreto.client.socket_guard import InUseError, SocketGuard
 from coreto.client.subscription import Subscription
 from coreto.client.subscription_driver import SubscriptionDriver
 from coreto.client.topic_reader import first_cursor
+from coreto.client.unreadable import reading_reply, unreadable_reply
 from coreto.core.client.endpoint_choice import Through
 from coreto.core.client.inbox import LATEST, Fetch
 from coreto.core.client.session import RequestResult, Session
@@ -55,6 +56,7 @@ from coreto.texts.flag_advice import usable_advice
 from coreto.wire.limits import HISTORY_ROWS_DEFAULT
 from coreto.wire.name_codes import NAME_CODE, new_code
 from coreto.wire.publication import HistoryPage, Publication
+from coreto.wire.replies import TopicAuthor, read_as, read_names
 from coreto.wire.services import USER_FIELDS, WRITES
 from coreto.wire.timestamps import TimestampKind
 
@@ -210,7 +212,7 @@ class Client:
 
     def protected_names(self) -> list[str]:
         """Return the protected names, sorted. Direct messages to them are private."""
-        return list(self.ask("users", limit=1).get("protected", ()))
+        return read_names(self.ask("users", limit=1).get("protected"))
 
     def users(self) -> list[str]:
         """Return the names of all users, sorted."""
@@ -240,7 +242,9 @@ class Client:
 
     def topic_authors(self) -> dict[str, str]:
         """Return the user who set the topic of each channel that has one."""
-        return {name: str(author["user"]) for name, author in self._pager().channel_details("authors").items()}
+        authors = self._pager().channel_details("authors")
+        with reading_reply(self.address, "channels"):
+            return {name: read_as(TopicAuthor, author).user for name, author in authors.items()}
 
     def renamed_channels(self) -> dict[str, str]:
         """Return a dictionary from the former name of each renamed channel to its new name."""
@@ -489,6 +493,8 @@ class Client:
             for result in driver.turn(now):
                 if result.number == request_number:
                     self.replied_at = driver.replied_at or ""
+                    if result.unreadable is not None:
+                        raise unreadable_reply(self.replied_at or self.address, service, result.unreadable)
                     return self._data_or_raise(driver, result, is_write=service in WRITES)
             # The session limits the wait for a reply. An address at which nobody listens should fail sooner.
             connect_deadline = math.inf

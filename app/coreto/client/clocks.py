@@ -8,9 +8,11 @@ from typing import Any
 from coreto.client.direct_requests import ask_direct
 from coreto.client.errors import RefusedError
 from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each, find
+from coreto.client.unreadable import unreadable_reply
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
 from coreto.texts import _
+from coreto.wire.envelope import UnreadableReplyError
 from coreto.wire.timestamps import TimestampKind
 
 SYNCHRONIZATION_KEYS = {
@@ -64,7 +66,7 @@ def clock_row(reply: ServerAnswer) -> dict[str, Any]:
     row |= dict.fromkeys(("time", "offset", "round_trip", *SYNCHRONIZATION_KEYS))
     answer = reply.answer
     if answer is None or answer.number("time") is None:
-        return {**row, "error": str(reply.error) if reply.error else _("The reply does not include the time.")}
+        return {**row, "error": _why_no_time(reply)}
     synchronization = {key: answer.number(reply_key) for key, reply_key in SYNCHRONIZATION_KEYS.items()}
     measurement = {
         "time": answer.number("time"),
@@ -72,3 +74,12 @@ def clock_row(reply: ServerAnswer) -> dict[str, Any]:
         "round_trip": answer.round_trip,
     }
     return {**row, **synchronization, **measurement, "error": None}
+
+
+def _why_no_time(reply: ServerAnswer) -> str:
+    if reply.error:
+        return str(reply.error)
+    if reply.get("time") is None:
+        return _("The reply does not include the time.")
+    error = UnreadableReplyError("number", reply.get("time"), detail="time")
+    return str(unreadable_reply(reply.server.address, "clock", error))

@@ -37,8 +37,7 @@ from coreto.net.own_address import host_of, is_here
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import is_network_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, receive_all, send
-from coreto.wire.codec import UndecodableError
-from coreto.wire.envelope import read_reply, write_request
+from coreto.wire.envelope import UnreadableReplyError, read_reply, write_request
 from coreto.wire.server_list import SERVER_LIST_KEY, ServerList
 from coreto.wire.services import WRITES
 from coreto.wire.timestamps import TimestampKind, as_clock
@@ -90,6 +89,8 @@ class Reply(NamedTuple):
     token: bytes
     data: dict[str, Any]
     is_direct: bool
+    error: UnreadableReplyError | None = None
+    """Set, with empty `data`, if the reply can't be read."""
 
 
 class Connection:
@@ -383,13 +384,16 @@ class Connections:
         send(self._connections[endpoint].socket, (token, DELIMITER, raw))
 
     def _parse_reply(self, endpoint: Endpoint, frames: list[bytes], now: float) -> Iterator[Reply]:
-        """Yield the reply in `frames`, or nothing if it is malformed or answers a probe."""
+        """Yield the reply in `frames`, or nothing if it answers a probe."""
+        token = frames[0]
         try:
             _service, data = read_reply(frames[-1])
-        except UndecodableError:
+        except UnreadableReplyError as error:
+            if token != _PROBE_TOKEN:
+                self.endpoint_choice.on_reply(endpoint, {}, now)
+                yield Reply(token, {}, is_direct=endpoint == "server", error=error)
             return
         self._lamport.receive(as_clock(data.get("clock")))
-        token = frames[0]
         if timer := self._timers.get(endpoint):
             timer.on_reply(token, now)
         if token == _PROBE_TOKEN:

@@ -17,6 +17,7 @@ from coreto.client.reference_list import ListedServer, ask_each
 from coreto.net import cancellation
 from coreto.net.sockets import Context
 from coreto.texts import _
+from coreto.wire.replies import read_names
 from coreto.wire.timestamps import TimestampKind
 
 POLL_INTERVAL = 0.2
@@ -59,7 +60,7 @@ def no_coordinator_error(seconds: float) -> TimedOutError:
 def _reported_voters(statuses: Mapping[str, Mapping[str, Any]]) -> set[str]:
     voters: set[str] = set()
     for status in statuses.values():
-        voters.update(status.get("voters", ()))
+        voters.update(read_names(status.get("voters")))
     return voters
 
 

@@ -15,8 +15,9 @@ from typing import Any, NamedTuple
 
 import zmq
 
-from coreto.client.errors import ProtocolError, RefusedError, TimedOutError, UnreachableError
+from coreto.client.errors import RefusedError, TimedOutError, UnreachableError
 from coreto.client.refusals import error_text_of
+from coreto.client.unreadable import reading_reply
 from coreto.core.client.round_trips import TRIPS_TO_CONNECT
 from coreto.net import cancellation
 from coreto.net.request_frames import DELIMITER
@@ -24,8 +25,8 @@ from coreto.net.security import PEER_PORT_STEP, ClusterKey, inner_address, is_ne
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, wait_for_message
 from coreto.texts import _
 from coreto.texts.flag_advice import usable_advice
-from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import read_reply, write_request
+from coreto.wire.replies import read_number
 from coreto.wire.timestamps import TimestampKind
 
 HANDSHAKE_MS = 500
@@ -70,11 +71,8 @@ class Answer(NamedTuple):
         return self.received_at - self.sent_at
 
     def number(self, key: str) -> float | int | None:
-        """Return the value under this key if it is a number, else None."""
-        value = self.data.get(key)
-        if isinstance(value, int | float) and not isinstance(value, bool):
-            return value
-        return None
+        """Return the value under this key if it is a usable number, else None."""
+        return read_number(self.data.get(key))
 
     def clock_offset(self, key: str) -> float | None:
         """Return how many seconds the time in the reply is ahead of this computer's clock, or None if the reply
@@ -122,7 +120,7 @@ def ask_direct(
             raise TimedOutError(
                 _("{address} received the request, but did not respond in time: try again.", address=address), "unknown"
             )
-        reply_data = _data_or_raise(address, socket.recv_multipart()[-1])
+        reply_data = _data_or_raise(address, service, socket.recv_multipart()[-1])
         return Answer(reply_data, sent_at, received_at=time.perf_counter())
     finally:
         _close(socket, monitor)
@@ -281,11 +279,9 @@ def _no_answer_error(address: str) -> UnreachableError:
     )
 
 
-def _data_or_raise(address: str, raw: bytes) -> dict[str, Any]:
-    try:
+def _data_or_raise(address: str, service: str, raw: bytes) -> dict[str, Any]:
+    with reading_reply(address, service):
         _service, data = read_reply(raw)
-    except UndecodableError:
-        raise ProtocolError(_("The program at {address} does not use Coreto's protocol.", address=address)) from None
     if data.get("status") == _FAILURE_STATUS:
         raise RefusedError(error_text_of(data), str(data.get("code", "")), str(data.get("rule", "")))
     return data

@@ -23,6 +23,7 @@ from coreto.net.own_address import LOOPBACK, host_of
 from coreto.net.sockets import Context
 from coreto.texts import _
 from coreto.texts.flag_advice import usable_advice
+from coreto.wire.replies import read_numbers
 from coreto.wire.timestamps import TimestampKind
 
 LOOKUPS_MAX = 5
@@ -172,7 +173,7 @@ class Membership:
                 status = self._ask_server(coordinator, "status", {}).data
             except ClientError:
                 return  # the request for the change reports it
-            silences = status.get("silences", ())  # seconds since each server last answered the coordinator
+            silences = read_numbers(status.get("silences"))  # seconds since each server last answered the coordinator
             if not any(_is_in_doubt(silence, seconds_waited=elapsed) for silence in silences):
                 return
             cancellation.sleep(DEFAULTS.heartbeat)

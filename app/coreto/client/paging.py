@@ -184,7 +184,7 @@ class Pager:
             for row in data.get("messages", []):
                 topic = row.get("dst") or row.get("channel", channel)
                 messages.append(read_history_row(topic, with_translated_note(row), direct="dst" in row))
-        except (UndecodableError, AttributeError, TypeError) as error:
+        except (UndecodableError, AttributeError, TypeError, RecursionError) as error:
             raise invalid_history(self._address, error) from None
         return messages
 

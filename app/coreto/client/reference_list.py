@@ -14,11 +14,12 @@ import msgspec
 
 from coreto.client.direct_requests import Answer, ask_direct
 from coreto.client.errors import ClientError, RefusedError
+from coreto.client.unreadable import reading_reply
 from coreto.net import cancellation
 from coreto.net.sockets import Context
 from coreto.net.threads import ThreadGroup
 from coreto.texts import _
-from coreto.wire.request_readers import read_address
+from coreto.wire.replies import list_maps, read_list_row
 from coreto.wire.timestamps import TimestampKind
 
 PARALLEL_REQUESTS_MAX = 16
@@ -47,17 +48,19 @@ class ServerAnswer(msgspec.Struct, frozen=True):
 
 
 def read_list(rows: object) -> list[ListedServer]:
-    """Parse the list that a reference sent; return the servers in order of rank."""
-    if not isinstance(rows, list):
-        return []
-    servers = [_parse_server(row) for row in rows if isinstance(row, dict)]
+    """Parse the list that a reference sent; return the servers in order of rank. Raise `UnreadableReplyError` if
+    none of its rows can be read."""
+    typed_rows = map(read_list_row, list_maps(rows) if isinstance(rows, list) else ())
+    servers = [ListedServer(row.name, row.rank, row.address, row.is_coordinator) for row in typed_rows]
     return sorted(servers, key=lambda server: (server.rank, server.name))
 
 
 def ask_list(context: Context, reference: str, timestamp: TimestampKind = "float") -> list[ListedServer]:
     """Return the list of live servers from the reference at this address; raise `ClientError` if the reference does not
     answer."""
-    return read_list(ask_direct(context, reference, "list", timestamp=timestamp).data.get("list"))
+    answer = ask_direct(context, reference, "list", timestamp=timestamp)
+    with reading_reply(reference, "list"):
+        return read_list(list_maps(answer.data.get("list")))
 
 
 def find(servers: Iterable[ListedServer], name_or_rank: str) -> ListedServer:
@@ -126,13 +129,3 @@ def ask_each(
     if failures:
         raise failures[0]
     return [replies[position] for position in range(len(servers))]
-
-
-def _parse_server(row: dict[str, Any]) -> ListedServer:
-    rank = row.get("rank")
-    return ListedServer(
-        str(row.get("name", "")),
-        rank if isinstance(rank, int) else 0,
-        read_address(row),
-        row.get("coordinator") is True,
-    )

@@ -56,7 +56,7 @@ def read_page(address: str, fetch: Fetch, data: dict[str, Any]) -> HistoryPage:
     try:
         rows = [with_translated_note(row) for row in data["messages"]]
         return read_history_page(fetch.topic, data | {"messages": rows}, direct=fetch.direct)
-    except (UndecodableError, AttributeError, KeyError, TypeError) as error:
+    except (UndecodableError, AttributeError, KeyError, TypeError, RecursionError) as error:
         raise invalid_history(address, error) from None
 
 

@@ -37,14 +37,17 @@ class SessionDriver:
 
     def turn(self, now: float) -> list[RequestResult]:
         """Read the replies, send what is due, and return the results of the requests that have ended."""
-        for token, data, is_direct in self.connections.replies(now):
+        for token, data, is_direct, error in self.connections.replies(now):
             if not token.isdigit() or len(token) > _TOKEN_DIGITS:
                 continue
             if is_direct:
                 self.replied_at = self.connections.endpoint_choice.server or str(data.get("server"))
             else:
                 self.replied_at = ""
-            self._session.on_answer(int(token), data, now, is_direct=is_direct)
+            if error is None:
+                self._session.on_answer(int(token), data, now, is_direct=is_direct)
+            else:
+                self._session.on_unreadable(int(token), error, now, is_direct=is_direct)
         self.send(now)
         return self._session.ended()
 

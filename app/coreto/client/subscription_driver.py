@@ -33,6 +33,7 @@ from coreto.client.proxy_connection import ProxyConnection
 from coreto.client.refusals import channel_removed, read_other_pages, read_page, refusal_of
 from coreto.client.session_driver import SessionDriver
 from coreto.client.topic_reader import TopicReader
+from coreto.client.unreadable import unreadable_reply
 from coreto.core.client.inbox import POLL_INTERVAL, PROXY_RECONNECT_SECONDS
 from coreto.core.client.session import RequestResult, Session
 from coreto.core.lamport import Lamport
@@ -42,6 +43,7 @@ from coreto.net.security import is_network_address
 from coreto.net.sockets import Context, Frames, Socket
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError
+from coreto.wire.envelope import UnreadableReplyError
 from coreto.wire.publication import read_publication, topic_and_body
 
 HINTS_MAX = 256
@@ -203,7 +205,7 @@ class SubscriptionDriver:
         fetch, name_code = self._pending.pop(result.number)
         is_cluster_serving = result.code in ("ok", "refused", "bad_request")
         if not is_cluster_serving:
-            self._on_outage(fetch, now)
+            self._on_outage(fetch, now, result.unreadable)
             return
         self._silent_since = now if self._pending else math.inf
         self._state.outage = ""
@@ -245,7 +247,7 @@ class SubscriptionDriver:
             self._plan.remove(reader)
             self._proxy.unsubscribe(reader.cursor.topic)
 
-    def _on_outage(self, fetch: PlannedFetch, now: float) -> None:
+    def _on_outage(self, fetch: PlannedFetch, now: float, unreadable: UnreadableReplyError | None) -> None:
         """Handle a fetch that has got no answer: warn once, and pause before the next one.
 
         But say that a fetch leaves at 0 s, and the program does not read again until 60 s. Then the fetch has expired
@@ -264,6 +266,8 @@ class SubscriptionDriver:
                 address=self._config.broker,
                 topic=", ".join(cursor.topic for cursor in self._state.cursors),
             )
+            if unreadable is not None:
+                self._state.outage += f" {unreadable_reply(self._config.broker, 'history', unreadable)}"
             log_warning(self._state.outage)
 
     def _check_cluster(self) -> None:

@@ -21,6 +21,7 @@ from typing import Any
 
 from coreto.output.results import ChatMessage, Done, Drawing, Facts, Leave, Messages, Result, Rows, Sent
 from coreto.texts import ExplainedError
+from coreto.wire.codec import for_json
 
 
 def data_of(result: Result) -> dict[str, Any]:
@@ -82,5 +83,6 @@ def error_data(error: Exception, status: int) -> dict[str, Any]:
 def as_json(data: dict[str, Any]) -> str:
     """Return data as one line of JSON. Accents stay as they are, unless the line has an unprintable character, such
     as a lone surrogate, which UTF-8 cannot encode. Then all characters outside ASCII become escapes."""
-    line = json.dumps(data, ensure_ascii=False)
-    return line if line.isprintable() else json.dumps(data)
+    value = for_json(data)  # it may hold the fields of a reply
+    line = json.dumps(value, ensure_ascii=False)
+    return line if line.isprintable() else json.dumps(value)

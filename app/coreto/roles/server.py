@@ -178,7 +178,8 @@ class ServerRole(Role):
                 self._phase = self._begin_incarnation(self._store, self._sockets)
             self._advance_if_phase_ended(self._store, self._sockets)
             if self.updates_status and now >= self._next_status:
-                self.status = self._phase.status(now)
+                skipped = self._sockets.skipped_from_reference
+                self.status = self._phase.status(now) | ({"skipped_from_reference": skipped} if skipped else {})
                 self._next_status = now + STATUS_SECONDS
         except DamageError as error:
             self._restart_with_repair(error)

@@ -43,8 +43,9 @@ from coreto.roles.role import DRAIN_MAX
 from coreto.roles.server_ports import RoutedRequest, ServerPorts, split_request
 from coreto.wire.broker_messages import PROBE, AnyBackendMessage, BackendMessage, Ready, read_backend, write_backend
 from coreto.wire.codec import UndecodableError
-from coreto.wire.envelope import read_reply, write_request
+from coreto.wire.envelope import UnreadableReplyError, read_reply, write_request
 from coreto.wire.publication import SERVERS_TOPIC, Announcement, read_announcement
+from coreto.wire.replies import skipped_part
 from coreto.wire.services import Request
 
 _EXTERNAL_BROKER_ROUTE = b"foreign broker"
@@ -117,6 +118,8 @@ class ServerSockets:
         self._external_peers = ExternalPeers(worker, context)
         self._cluster_members = ExternalPeers(worker, context, addresses.key)
         """Like `_external_peers`, but with the cluster's key: for the requests of a server that is about to join."""
+        self.skipped_from_reference = ""
+        """An excerpt of the first thing from the reference that this server could not use."""
         self.stall_guard = StallGuard(worker)
         """Enter this for each write to the disk. It keeps taking messages out of the sockets if the write hangs."""
 
@@ -151,7 +154,13 @@ class ServerSockets:
     def from_reference(self) -> Iterator[dict[str, Any]]:
         """Yield the `data` of the reference's replies."""
         for frames in self._reference.receive(DRAIN_MAX):
-            yield reply_data(frames[-1])
+            try:
+                _service, data = read_reply(frames[-1])
+            except UnreadableReplyError as error:
+                self.skipped_from_reference = self.skipped_from_reference or error.excerpt
+            else:
+                self.skipped_from_reference = self.skipped_from_reference or skipped_part(data)
+                yield data
 
     def from_external_peers(self, ready: set[Socket]) -> Iterator[tuple[int, dict[str, Any]]]:
         """Yield the replies to `to_external_peer` and `to_member`: the id of the request, and the reply's `data`."""

@@ -10,6 +10,7 @@ from coreto.texts.marker import N_
 SENTENCES = {
     # The request as a whole
     "not_readable": N_("The request could not be read: send one MessagePack or JSON map with 'service' and 'data'."),
+    "too_deep": N_("The request is nested too deeply: use at most {limit} levels of maps and lists."),
     "no_service": N_("The request does not name a service: put the name (for example: 'login') under 'service'."),
     "unknown_service": N_(
         "There is no service '{service}'. Try login, users, channel, channels, publish, message or history."

@@ -19,7 +19,7 @@ from typing import Any, Literal
 import msgpack
 import msgspec
 
-from coreto.wire.limits import JSON_DEPTH_MAX, UNREADABLE
+from coreto.wire.limits import JSON_DEPTH_MAX, REPLY_DEPTH_MAX, UNREADABLE
 
 Encoding = Literal["msgpack", "json"]
 
@@ -30,10 +30,16 @@ _ERRORS = "coreto-unreadable"
 """The name of our handler for bytes that are not UTF-8: `_mark_unreadable`."""
 _SURROGATE_ESCAPE = re.compile(r"\\u[dD][89a-fA-F]")
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
+_JSON_STRING = re.compile(r'"[^"\\]*+(?:\\.[^"\\]*+)*+"?', re.DOTALL)
+_BRACKET = re.compile(r"[][{}]")
 
 
 class UndecodableError(ValueError):
     """Raised if a message is neither valid MessagePack nor valid JSON, or if it exceeds a limit."""
+
+
+class TooDeepError(UndecodableError):
+    """Raised if a JSON message is nested more than `JSON_DEPTH_MAX` levels deep."""
 
 
 def decode(raw: bytes) -> tuple[Any, Encoding]:
@@ -76,6 +82,22 @@ def as_text(value: object) -> str | None:
     return value if isinstance(value, str) else None
 
 
+def for_json(value: object, depth: int = REPLY_DEPTH_MAX) -> object:
+    """Return a decoded value in a form that JSON can hold. MessagePack also has bytes and extension types, even as
+    keys."""
+    if isinstance(value, dict | list | tuple) and not depth:
+        return "…"
+    if isinstance(value, dict):
+        return {_json_scalar(key): for_json(item, depth - 1) for key, item in value.items()}
+    if isinstance(value, list | tuple):
+        return [for_json(item, depth - 1) for item in value]
+    return _json_scalar(value)
+
+
+def _json_scalar(value: object) -> object:
+    return value if isinstance(value, str | int | float | None) else repr(value)
+
+
 _encoder = msgspec.msgpack.Encoder()
 """Produces the same bytes as `msgpack.packb`, but faster."""
 
@@ -88,9 +110,9 @@ def _decode_msgpack(raw: bytes) -> Any:  # noqa: ANN401 -- any value may come in
 
 
 def _decode_json(raw: bytes) -> Any:  # noqa: ANN401 -- any value may come in
-    if raw.count(b"{") + raw.count(b"[") > JSON_DEPTH_MAX and _depth(raw) > JSON_DEPTH_MAX:
-        raise UndecodableError("nested too deeply")
     text = raw.decode(json.detect_encoding(raw), _ERRORS)
+    if text.count("{") + text.count("[") > JSON_DEPTH_MAX and _is_too_deep(text):
+        raise TooDeepError(f"nested more than {JSON_DEPTH_MAX} levels deep")
     try:
         value = json.loads(text)
         # `loads` has joined each complete pair into one character, so any surrogate that is left is a lone one.
@@ -109,13 +131,10 @@ def _mark_unreadable(error: UnicodeError) -> tuple[str | bytes, int]:
 codecs.register_error(_ERRORS, _mark_unreadable)
 
 
-def _depth(raw: bytes) -> int:
-    """Return an upper bound for the nesting of JSON text: brackets inside strings count too."""
-    depth = deepest = 0
-    for byte in raw:
-        if byte in b"{[":
-            depth += 1
-            deepest = max(deepest, depth)
-        elif byte in b"}]":
-            depth -= 1
-    return deepest
+def _is_too_deep(text: str) -> bool:
+    depth = 0
+    for bracket in _BRACKET.finditer(_JSON_STRING.sub("", text)):
+        depth += 1 if bracket[0] in "[{" else -1
+        if depth > JSON_DEPTH_MAX:
+            return True
+    return False

@@ -11,10 +11,13 @@ course, so some of its words are Portuguese: `sucesso`, `erro`, `falha`, `lista`
 
 from __future__ import annotations
 
-from typing import Any
+import reprlib
+from contextlib import suppress
+from typing import Any, Literal
 
-from coreto.wire.codec import Encoding, UndecodableError, as_text, decode, encode
+from coreto.wire.codec import Encoding, TooDeepError, UndecodableError, as_text, decode, encode
 from coreto.wire.fast_requests import read_typed
+from coreto.wire.limits import JSON_DEPTH_MAX, REPLY_DEPTH_MAX
 from coreto.wire.name_codes import NAME_CODE, hash_of
 from coreto.wire.names import printable
 from coreto.wire.refusal import RefusalError
@@ -26,6 +29,37 @@ from coreto.wire.timestamps import TimestampKind, read_clock, timestamp_kind, wr
 _LEVELS: dict[object, Level] = {None: "session", "local": "local", "session": "session", "linear": "linear"}
 _FAILURES = frozenset({"erro", "error", "falha", "fail"})
 """The values of `status` with which servers report an error."""
+EXCERPT_CHARACTERS = 80
+_CONTAINERS = (dict, list)
+_HISTORY_KEYS = frozenset({"messages", "others"})
+"""Large, on the hot path, and checked row by row by `publication.read_history_row`."""
+
+Expected = Literal["map", "shallow", "servers", "number", "fields"]
+
+
+class UnreadableReplyError(UndecodableError):
+    """Raised if a reply is not what was `expected`. `detail` may say which field is wrong."""
+
+    def __init__(self, expected: Expected, received: object, detail: str = "") -> None:
+        self.expected = expected
+        self.excerpt = excerpt_of(received)
+        self.detail = printable(detail, EXCERPT_CHARACTERS)
+        super().__init__(f"expected {expected}, got {self.excerpt}")
+
+
+def excerpt_of(value: object) -> str:
+    """Return a short form of any received value that is safe to print. Bytes are shown as text, or decoded, if that is
+    possible."""
+    if isinstance(value, bytes):
+        text = value[: EXCERPT_CHARACTERS + 1].decode("utf-8", "replace")
+        if text.isascii() or "\ufffd" not in text[:-1]:
+            value = text
+        else:
+            with suppress(UndecodableError):
+                value, _encoding = decode(value)
+    limited = reprlib.Repr()
+    limited.maxstring = limited.maxother = 2 * EXCERPT_CHARACTERS + 10  # it cuts out the middle, which we don't show
+    return printable(limited.repr(value), EXCERPT_CHARACTERS)
 
 
 def read(raw: bytes) -> Incoming:
@@ -37,8 +71,10 @@ def read_tolerantly(raw: bytes) -> Incoming:
     """Like `read`, but always use the general decoder, which also accepts unusual requests."""
     try:
         value, encoding = decode(raw)
-    except UndecodableError:
+    except UndecodableError as error:
         guess: Encoding = "json" if raw[:1] == b"{" else "msgpack"
+        if isinstance(error, TooDeepError):
+            return Incoming(Shape(guess), "error", Refused("too_deep", {"limit": JSON_DEPTH_MAX}))
         return Incoming(Shape(guess), "error", Refused("not_readable"))
     if not isinstance(value, dict):
         return Incoming(Shape(encoding), "error", Refused("not_readable"))
@@ -109,20 +145,39 @@ def write_request(
 
 
 def read_reply(raw: bytes) -> tuple[str, dict[str, Any]]:
-    """Parse a reply and return its service and its `data`; raise `UndecodableError` if it is malformed.
+    """Parse a reply and return its service and its `data`; raise `UnreadableReplyError` if it is malformed.
 
     Some external servers send JSON, put the values at the top level instead of in `data`, or send `success` instead of
     `status`.
     """
-    value, _ = decode(raw)
+    try:
+        value, _ = decode(raw)
+    except UndecodableError as error:
+        if isinstance(error, TooDeepError):
+            raise UnreadableReplyError("shallow", raw, detail=str(JSON_DEPTH_MAX)) from None
+        raise UnreadableReplyError("map", raw) from None
     if not isinstance(value, dict):
-        raise UndecodableError("an answer is a map")
+        raise UnreadableReplyError("map", raw)
     nested = value.get("data")
     fields = nested if isinstance(nested, dict) else value
     data = {str(key): field for key, field in fields.items()}
+    service = value.get("service", "")
+    if len(raw) > REPLY_DEPTH_MAX and _is_too_deep([service, *(data[key] for key in data.keys() - _HISTORY_KEYS)]):
+        raise UnreadableReplyError("shallow", raw, detail=str(REPLY_DEPTH_MAX))
     if isinstance(data.get("success"), bool):
         data.setdefault("status", "sucesso" if data["success"] else "erro")
-    return str(value.get("service", "")), data
+    return str(service), data
+
+
+def _is_too_deep(values: list[Any]) -> bool:
+    for _level in range(REPLY_DEPTH_MAX):
+        containers = [
+            value.values() if type(value) is dict else value for value in values if type(value) in _CONTAINERS
+        ]
+        if not containers:
+            return False
+        values = [item for container in containers for item in container]
+    return True
 
 
 def is_failure(data: dict[str, Any]) -> bool:

@@ -64,6 +64,10 @@ ANSWER_BYTES_MAX = 48 * 1024
 """Maximum bytes of a `history` reply. A longer reply is cut and has `more` set."""
 
 JSON_DEPTH_MAX = 64
-"""Maximum nesting of a JSON request."""
+"""Maximum nesting of a JSON message."""
+
+REPLY_DEPTH_MAX = 256
+"""Maximum nesting of a MessagePack reply. Python's `str` overflows the stack on some values that it can decode."""
+
 UNREADABLE = "\uffff"
 """Replaces bytes that are not UTF-8. Unicode will never assign this character, so no real text contains it."""

@@ -41,7 +41,10 @@ _TEXT_CONTROLS = frozenset("\n\t")
 BARE_LETTERS_MIN = 3
 """A shorter name counts as a mention only with @ in front, because it is often an ordinary word (for example `de`)."""
 
-_NOT_ASCII = re.compile(r"[^\x00-\x7f]+")
+_DECOMPOSITION_MAX = 4
+"""NFC joins at most this many characters into one."""
+_NOT_ASCII = re.compile(r"[^\x00-\x7f]{1,32}")
+"""Short runs, because normalising sorts adjacent accents in quadratic time."""
 
 
 def clean_name(value: str) -> str:
@@ -51,7 +54,10 @@ def clean_name(value: str) -> str:
 
 
 def _clean_name(value: str) -> str:
-    name = unicodedata.normalize("NFC", "".join(map(_plain_space, value)).strip(" "))
+    name = "".join(map(_plain_space, value)).strip(" ")
+    # Normalising many accents takes quadratic time, and can't make a much longer name short enough.
+    if len(name) <= NAME_CHARACTERS * _DECOMPOSITION_MAX:
+        name = unicodedata.normalize("NFC", name)
     if not name:
         raise RefusalError("name_empty")
     if len(name) > NAME_CHARACTERS:
@@ -125,11 +131,11 @@ def clean_text(value: str) -> str:
 def comparable(text: str) -> str:
     """Convert a string to a form for comparisons that ignore case and accents: `Reunião` and `reuniao` become equal."""
     text = text.casefold()
-    return text if text.isascii() else _NOT_ASCII.sub(_without_accents, unicodedata.normalize("NFKD", text))
+    return text if text.isascii() else _NOT_ASCII.sub(_without_accents, text)
 
 
 def _without_accents(match: re.Match[str]) -> str:
-    return "".join(filterfalse(unicodedata.combining, match[0]))
+    return "".join(filterfalse(unicodedata.combining, unicodedata.normalize("NFKD", match[0])))
 
 
 def mentions(text: str, user: str) -> bool:

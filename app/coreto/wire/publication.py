@@ -146,6 +146,7 @@ def read_publication(topic: bytes, raw: bytes) -> Publication:
     message = fields.get("message", fields.get("content"))
     if not isinstance(user, str) or not isinstance(message, str):
         raise UndecodableError("a publication names its user and its message")
+    request_id = fields.get("id", "")
     return Publication(
         topic.decode("utf-8", "replace"),
         fields.get("service") == "message" or "dst" in fields,
@@ -153,7 +154,7 @@ def read_publication(topic: bytes, raw: bytes) -> Publication:
         message,
         as_clock(fields.get("seq")) or 0,
         as_clock(fields.get("index")) or 0,
-        str(fields.get("id", "")),
+        "" if isinstance(request_id, list | dict) else str(request_id),
         _as_float(fields.get("timestamp")),
         as_clock(fields.get("clock")) or 0,
         as_text(fields.get("change")) or "",

@@ -203,12 +203,13 @@ def _other_channels(rows: object) -> tuple[OtherChannel, ...]:
 def _read_search(data: Data) -> Search:
     text = as_text(data.get("text")) or ""
     conversations = data.get("places") or []
+    text = clean_text(text) if text.strip() else ""
     if not comparable(text).split():
         raise RefusalError("search_what")
     if not isinstance(conversations, list) or len(conversations) > SEARCH_PLACES_MAX:
         raise RefusalError("search_where", limit=SEARCH_PLACES_MAX)
     return Search(
-        clean_text(text),
+        text,
         _optional_name(data, *_USER_KEYS),
         tuple(_conversation({"place": conversation}) for conversation in conversations),
         _natural_number(data, "before", 0) or 0,

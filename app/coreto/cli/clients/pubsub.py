@@ -17,7 +17,7 @@ from coreto.output.render import render_message
 from coreto.output.results import ChatMessage
 from coreto.output.tables import clock_time
 from coreto.texts import _
-from coreto.wire.codec import UndecodableError, decode
+from coreto.wire.codec import UndecodableError, decode, for_json
 from coreto.wire.publication import (
     SERVERS_TOPIC,
     Announcement,
@@ -95,7 +95,7 @@ def _as_json(topic: str, frames: list[bytes]) -> str:
         body = decode(frames[-1])[0]
     except UndecodableError:
         body = frames[-1].decode("utf-8", "replace")
-    return json.dumps({"topic": topic, "body": body}, ensure_ascii=False, default=repr)
+    return json.dumps({"topic": topic, "body": for_json(body)}, ensure_ascii=False)
 
 
 def _as_lines(topic: str, frames: list[bytes]) -> list[str]:

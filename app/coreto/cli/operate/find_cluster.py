@@ -32,6 +32,7 @@ from coreto.net.own_address import LOOPBACK, host_of, is_loopback
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.prompt.cluster.server_names import resolve_server
 from coreto.texts import _
+from coreto.wire.replies import read_names
 from coreto.wire.timestamps import TimestampKind
 
 ADDRESS_OPTIONS = ("broker", "reference", "proxy", "proxy_sub")
@@ -168,7 +169,9 @@ def resolve_server_options(context: Context, options: argparse.Namespace) -> Non
 
     def real_names() -> set[str]:
         # Include the voters that are down: `coreto remove leader` may mean a dead server of that name.
-        voters = {name for status in ask_each(context, servers(), "status") for name in status.get("voters") or ()}
+        voters = {
+            name for status in ask_each(context, servers(), "status") for name in read_names(status.get("voters"))
+        }
         return voters | {server.name for server in servers()}
 
     for name in SERVER_OPTIONS:

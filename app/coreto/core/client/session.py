@@ -12,6 +12,9 @@ broker numbers the attempts that pass through it, so the servers never execute a
 one that was refused. Direct attempts have no such order. So if any attempt was direct, and one has no known outcome, we
 report a refusal as `unknown`: that attempt may still arrive and succeed.
 
+An unreadable reply comes from an external server. Behind a broker the next server may work, so the request is sent
+again at once, up to `UNREADABLE_MAX` times. A write is sent only as often as there are servers (`server_count`).
+
 A client must never read an older state than it has seen (§8). For a read of the usual level, `session`, the broker
 ensures that, but it knows only the replies that it has passed on. So a read gets the level `linear` if it goes directly
 to a server, or if this client has seen a higher log index in a server's reply than in any of the broker's.
@@ -19,16 +22,17 @@ to a server, or if this client has seen a higher log index in a server's reply t
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from math import inf
 from typing import Any
 
 import msgspec
 
 from coreto.core.client.round_trips import RoundTrips
+from coreto.core.client.server_count import PROBE_SERVICE, ServerCount
 from coreto.core.interfaces import Random
 from coreto.core.settings import Settings
-from coreto.wire.envelope import is_failure
+from coreto.wire.envelope import UnreadableReplyError, is_failure, names_in
 from coreto.wire.request_readers import read_index
 from coreto.wire.services import READS, WRITES
 
@@ -41,6 +45,10 @@ JITTER = 0.5
 ATTEMPTS_MAX = 1_000_000
 """Maximum attempts of one request. The *token* that matches a reply with its attempt holds both numbers: 7,000,002 is
 attempt 2 of request 7."""
+UNREADABLE_MAX = 3
+"""A request fails after this many unreadable replies."""
+COUNT_SECONDS = 30.0
+"""How long a count of the broker's servers stays valid."""
 
 _RETRYABLE_CODES = frozenset({"no_coordinator", "overloaded", "unknown"})
 """The errors after which a request is sent again."""
@@ -60,6 +68,8 @@ class RequestResult(msgspec.Struct, frozen=True):
     number: int
     code: str
     data: dict[str, Any]
+    unreadable: UnreadableReplyError | None = None
+    """Set if the request has failed, and its latest reply was unreadable."""
 
 
 class OpenRequest(msgspec.Struct):
@@ -86,6 +96,11 @@ class OpenRequest(msgspec.Struct):
     """The code of the latest reply."""
     backoff: float = RETRY_PAUSE
     """The mean pause after the next `overloaded`."""
+    unreadable: UnreadableReplyError | None = None
+    """Why the latest reply could not be read."""
+    unreadable_count: int = 0
+    awaits_count: bool = False
+    """Whether the next attempt depends on the count of the broker's servers."""
 
 
 class Session:
@@ -112,6 +127,7 @@ class Session:
         self._max_direct_index = 0
         """The highest log index in a reply that came directly from a server."""
         self._results: list[RequestResult] = []
+        self._server_count: ServerCount | None = None
 
     def submit(self, service: str, data: dict[str, Any], now: float, timeout: float | None = None) -> int:
         """Start a request and return its number. `timeout` replaces the usual time limit, in seconds."""
@@ -135,7 +151,9 @@ class Session:
         number, attempt = divmod(token, ATTEMPTS_MAX)
         request = self._requests.get(number)
         if request is None:
+            self._on_probe_reply(token, (tuple(data), tuple(names_in(PROBE_SERVICE, data))), now)
             return
+        request.unreadable = None
         code = str(data.get("code", "refused")) if is_failure(data) else "ok"
         request.answer = data
         request.code = code
@@ -154,6 +172,46 @@ class Session:
             self._finish(request, "unknown")
         else:
             self._finish(request, code)
+
+    def on_unreadable(self, token: int, error: UnreadableReplyError, now: float, *, is_direct: bool = False) -> None:
+        """Handle a reply that can't be read."""
+        number, attempt = divmod(token, ATTEMPTS_MAX)
+        request = self._requests.get(number)
+        if request is None:
+            self._on_probe_reply(token, None, now)
+            return
+        request.unreadable = error
+        request.may_be_in_log = True
+        if attempt != request.attempts or not request.awaits_reply:
+            return
+        request.awaits_reply = False
+        request.unreadable_count += 1
+        if is_direct or request.unreadable_count >= UNREADABLE_MAX:
+            self._finish(request, "unknown")
+        elif request.service in WRITES:
+            self._await_count(request, now)
+        else:
+            request.retry_at = now
+
+    def _await_count(self, request: OpenRequest, now: float) -> None:
+        if self._server_count is None or now > self._server_count.deadline + COUNT_SECONDS:
+            self._last_number += 1
+            self._server_count = ServerCount(self._last_number, now, now + self._settings.client_attempt)
+        request.awaits_count = True
+        request.retry_at = now if self._server_count.is_done else self._server_count.deadline
+
+    def _on_probe_reply(self, token: int, signature: Hashable, now: float) -> None:
+        number, probe = divmod(token, ATTEMPTS_MAX)
+        count = self._server_count
+        if count is None or number != count.number:
+            return  # a late reply to a request that has ended
+        count.on_reply(probe, signature, now)
+        for request in self._requests.values():
+            if request.awaits_count and count.is_done:
+                request.retry_at = now
+
+    def _has_untried_server(self, request: OpenRequest) -> bool:
+        return self._server_count is not None and self._server_count.at_least > request.unreadable_count
 
     def _next_pause(self, request: OpenRequest) -> float:
         if request.code != "overloaded":
@@ -184,7 +242,10 @@ class Session:
         for request in list(self._requests.values()):
             if now >= request.deadline + self._round_trips.allowance:
                 self._finish(request, _code_at_timeout(request))
+            elif now >= request.retry_at and request.awaits_count and not self._has_untried_server(request):
+                self._finish(request, "unknown")
             elif now >= request.retry_at:
+                request.awaits_count = False
                 request.may_be_in_log = request.may_be_in_log or request.awaits_reply
                 self._queue_attempt(request, now)
 
@@ -210,6 +271,8 @@ class Session:
             token = request.number * ATTEMPTS_MAX + request.attempts
             attempts.append(Attempt(token, request.service, data))
         self._unsent.clear()
+        if count := self._server_count:
+            attempts += [Attempt(count.number * ATTEMPTS_MAX + n, PROBE_SERVICE, {}) for n in count.take_probes()]
         return attempts
 
     def ended(self) -> list[RequestResult]:
@@ -226,7 +289,7 @@ class Session:
     def _finish(self, request: OpenRequest, code: str) -> None:
         del self._requests[request.number]
         self._unsent.pop(request.number, None)
-        self._results.append(RequestResult(request.number, code, request.answer))
+        self._results.append(RequestResult(request.number, code, request.answer, request.unreadable))
 
 
 def _earlier_attempt_may_succeed(request: OpenRequest, refusal: dict[str, Any]) -> bool:

@@ -34,6 +34,7 @@ from coreto.core.effects import Route
 from coreto.journal.events import ClockJumped, ClockReading, ClockRound, ClockSet
 from coreto.wire.log import Epoch
 from coreto.wire.peer import ClockAdjust, ClockReply, ClockRequest
+from coreto.wire.replies import ListRow
 from coreto.wire.services import Clock, ListServers
 from coreto.wire.timestamps import as_clock, as_seconds
 
@@ -167,7 +168,7 @@ class Berkeley:
 
     # Step 1: poll the clocks.
 
-    def on_server_list(self, rows: list[dict[str, Any]]) -> None:
+    def on_server_list(self, rows: list[ListRow]) -> None:
         """Learn the external servers from the reference's list."""
         self._external.update_addresses(rows, {self._identity.name, *self._member_names().values()})
 

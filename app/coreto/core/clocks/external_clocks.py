@@ -9,12 +9,11 @@ if its offset exceeds the measurement error.
 from __future__ import annotations
 
 from collections.abc import Container
-from typing import Any
 
 from coreto.core.clocks.clock_poll import ClockPoll
 from coreto.core.consensus.outbox import Outbox
 from coreto.wire.names import printable
-from coreto.wire.request_readers import read_address
+from coreto.wire.replies import ListRow
 from coreto.wire.services import Clock
 
 EXTERNAL_CLOCKS_MAX = 16
@@ -32,18 +31,15 @@ class ExternalClocks:
         """The clocks that we are reading in this round, by request number."""
         self._last_request_number = 0
 
-    def update_addresses(self, rows: list[dict[str, Any]], member_names: Container[str]) -> None:
+    def update_addresses(self, rows: list[ListRow], member_names: Container[str]) -> None:
         """Store the servers on the reference's list that are not Coreto's."""
         addresses: dict[str, str] = {}
         for row in rows:
             # Only Coreto's servers have a replica id. One that is not among `member_names`, such as a learner that is
             # cut off, is still not external.
-            if not isinstance(row, dict) or row.get("replica"):
-                continue
-            name = row.get("name")
-            address = read_address(row)
-            if isinstance(name, str) and address.startswith("tcp://") and name not in member_names:
-                addresses[printable(name)] = address
+            is_external = not row.replica and row.name not in member_names
+            if is_external and row.name and row.address.startswith("tcp://"):
+                addresses[printable(row.name)] = row.address
         self._addresses = dict(list(addresses.items())[:EXTERNAL_CLOCKS_MAX])
 
     def begin_round(self, member_names: Container[str]) -> list[ClockPoll]:

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from coreto.wire.log import APPLY_VERSION, Config, Voter
-from coreto.wire.request_readers import read_address
+from coreto.wire.replies import read_integer, read_list_rows
 from coreto.wire.services import Members, RankRequest, Request
 
 RETRY_INTERVAL = 0.3
@@ -113,17 +113,17 @@ class ClusterBootstrap:
         """Handle a reply of the reference. It has the founders, or the number of waiting servers, or only a rank."""
         if self.config is not None:
             return
-        rank = data.get("rank")
+        rank = read_integer(data.get("rank"))
         if isinstance(data.get("genesis"), list):
             voters = _read_voters(data["genesis"])
             if any(voter.replica == self._me.replica for voter in voters):
                 self.config = Config(voters)
-                self.rank = rank if isinstance(rank, int) else 0
+                self.rank = rank or 0
             else:
                 self.is_excluded = True
-        elif isinstance(data.get("waiting"), int):
-            self.present = data["waiting"]
-        elif isinstance(rank, int):  # only an external reference sends nothing but a rank
+        elif (waiting := read_integer(data.get("waiting"))) is not None:
+            self.present = waiting
+        elif rank is not None:  # only an external reference sends nothing but a rank
             self.announces_via_proxy = True
             self.rank = rank
 
@@ -226,7 +226,7 @@ class ClusterDiscovery:
 
     def on_list(self, rows: list[Any]) -> None:
         """Store the addresses of live servers from the reference's list."""
-        addresses = [read_address(row) for row in rows if isinstance(row, dict)]
+        addresses = [row.address for row in read_list_rows(rows)]
         self._has_list = True
         self._addresses = [address for address in addresses if address][:ADDRESSES_MAX]
 

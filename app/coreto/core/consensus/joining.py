@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from itertools import chain
 from math import inf
-from typing import Any
 
 import msgspec
 
@@ -22,6 +21,7 @@ from coreto.core.consensus.replica import Replica
 from coreto.core.effects import Connect
 from coreto.wire.log import Voter
 from coreto.wire.peer import Join, JoinRedirect, JoinRefused, Leave
+from coreto.wire.replies import ListRow
 
 JOIN_INTERVAL = 1.0
 """Seconds between two JOINs from one learner."""
@@ -79,17 +79,10 @@ class Joiner:
                 connect_peer(self._outbox, self._addresses, server.replica, server.name, server.address)
                 self._outbox.send(server.replica, self._join)
 
-    def on_list(self, rows: list[dict[str, Any]]) -> None:
+    def on_list(self, rows: list[ListRow]) -> None:
         """Store the live servers from the reference's list."""
-        servers = []
-        for row in rows:
-            if not isinstance(row, dict):
-                continue
-            replica, name, address = row.get("replica"), row.get("name"), row.get("address")
-            if not (isinstance(replica, str) and isinstance(name, str) and isinstance(address, str)):
-                continue
-            if replica and replica != self._me and address:
-                servers.append(Voter(replica, name, address))
+        servers = [Voter(row.replica, row.name, row.address) for row in rows if row.replica and row.address]
+        servers = [server for server in servers if server.name and server.replica != self._me]
         self._listed_servers = servers[:LISTED_SERVERS_MAX]
 
     def on_refused(self, message: JoinRefused) -> None:

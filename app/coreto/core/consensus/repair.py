@@ -41,7 +41,7 @@ from coreto.core.interfaces import DamagedRange, LogView
 from coreto.journal.events import LogDamaged, LogRepaired
 from coreto.wire.log import Batch, Epoch, Position, Voter, chain_at, is_intact
 from coreto.wire.peer import Join, PeerMessage, RepairReply, RepairRequest
-from coreto.wire.request_readers import read_address
+from coreto.wire.replies import read_list_rows
 from coreto.wire.services import ListServers
 
 RETRY_INTERVAL = 0.2
@@ -145,7 +145,7 @@ class Repair:
 
     def on_list(self, rows: list[Any]) -> None:
         """Connect to peers whose address in the reference's list is new to us."""
-        listed_addresses = {row.get("name"): read_address(row) for row in rows if isinstance(row, dict)}
+        listed_addresses = {row.name: row.address for row in read_list_rows(rows)}
         for voter in self._peers:
             address = listed_addresses.get(voter.name, "")
             if address not in ("", self._addresses[voter.replica]):

@@ -26,7 +26,8 @@ from coreto.core.health.assess import assess
 from coreto.core.health.observations import BrokerPath, Observation, Observations, Processes, read_status
 from coreto.core.health.state import ClusterState
 from coreto.core.settings import DEFAULTS
-from coreto.wire.request_readers import read_address
+from coreto.wire.envelope import UnreadableReplyError
+from coreto.wire.replies import list_maps, read_list_row
 from coreto.wire.server_list import ServerList, take_server_list
 
 CHECK_SECONDS_MAX = 2.5
@@ -204,11 +205,12 @@ class ClusterCheck:
         self.server_list = None
 
     def _on_list(self, rows: object) -> None:
-        servers = [row for row in rows if isinstance(row, dict)] if isinstance(rows, list) else []
-        self._listed = tuple(str(row.get("name", "")) for row in servers)
-        for name, row in zip(self._listed, servers, strict=True):
-            if address := read_address(row):
-                self._listed_addresses[name] = address
+        try:
+            servers = [read_list_row(row) for row in list_maps(rows)]
+        except UnreadableReplyError:  # the reference is running, and /servers explains the rest
+            servers = []
+        self._listed = tuple(server.name for server in servers)
+        self._listed_addresses |= {server.name: server.address for server in servers if server.address}
 
     # Output.
 

@@ -14,6 +14,7 @@ from typing import Any, Literal
 import msgspec
 
 from coreto.journal.events import AddressChanged, DiskRoom, Halted, RoleEnded, StreamTrouble
+from coreto.wire.replies import read_integer
 from coreto.wire.vitals import SlowWrites, UnfitReason
 
 ProcessState = Literal["running", "paused", "killed", "down"]
@@ -237,7 +238,7 @@ def _text(value: object) -> str:
 
 
 def _whole_number(value: object) -> int | None:
-    return value if isinstance(value, int) and not isinstance(value, bool) else None
+    return None if isinstance(value, bool) else read_integer(value)
 
 
 def _flag(value: object) -> bool | None:

@@ -107,6 +107,7 @@ from coreto.wire.peer import (
     TimeoutNow,
 )
 from coreto.wire.publication import Announcement
+from coreto.wire.replies import read_integer, read_list_rows
 from coreto.wire.server_list import write_server_list
 from coreto.wire.services import TEACHER, Incoming
 from coreto.wire.timestamps import as_clock
@@ -314,8 +315,8 @@ class Node:
         self.lamport.receive_external(as_clock(data.get("clock")))
         if data.get("rule") == "other_cluster" and not self._heartbeats.is_registered:
             self._halt(Sentence("other_cluster", {"name": self.identity.name}))
-        elif isinstance(data.get("rank"), int):
-            self.on_rank(data["rank"], now)
+        elif (rank := read_integer(data.get("rank"))) is not None:
+            self.on_rank(rank, now)
         elif isinstance(data.get("list"), list):
             self.on_list(data["list"], now)
 
@@ -329,9 +330,10 @@ class Node:
     def on_list(self, rows: list[dict[str, Any]], now: float) -> None:
         """Handle the reference's list of live servers."""
         self._pause.end()
-        self._addresses.on_list(rows, now)
-        self._joiner.on_list(rows)
-        self.berkeley.on_server_list(rows)
+        servers = read_list_rows(rows)
+        self._addresses.on_list(servers, now)
+        self._joiner.on_list(servers)
+        self.berkeley.on_server_list(servers)
 
     def on_proxy_link(self, *, is_connected: bool | None) -> None:
         """Record, for `status`, whether our publications reach the proxy. None if that is unknown."""

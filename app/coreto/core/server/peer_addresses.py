@@ -8,14 +8,13 @@ it starts. The addresses of voters are stored on disk, so that servers find each
 from __future__ import annotations
 
 from math import inf
-from typing import Any
 
 from coreto.core.consensus.context import Context, Environment
 from coreto.core.consensus.joining import store_address
 from coreto.core.consensus.replica import Replica
 from coreto.core.effects import Connect
 from coreto.wire.log import Config, Voter
-from coreto.wire.request_readers import read_address
+from coreto.wire.replies import ListRow
 from coreto.wire.services import ListServers
 
 LIST_RETRY_INTERVAL = 0.2
@@ -94,18 +93,18 @@ class PeerAddresses:
             self.next_list_at = now + LIST_RETRY_INTERVAL
             self._outbox.ask_reference(ListServers())
 
-    def on_list(self, rows: list[dict[str, Any]], now: float) -> None:
+    def on_list(self, rows: list[ListRow], now: float) -> None:
         """Connect to voters whose address in the reference's list is new."""
         if not self._asks_reference:
             return
-        rows_by_name = {row.get("name"): row for row in rows if isinstance(row, dict)}
+        rows_by_name = {row.name: row for row in rows}
         for voter in self._voters():
-            row = rows_by_name.get(voter.name, {})
-            address = read_address(row)
+            row = rows_by_name.get(voter.name)
+            if row is None or not row.address:
+                continue
             # Another replica may have registered this name. External references send no replica id.
-            is_same_replica = row.get("replica", voter.replica) == voter.replica
-            if is_same_replica and address and address != self._addresses.get(voter.replica):
-                self._connect(voter, address)
+            if row.replica in (None, voter.replica) and row.address != self._addresses.get(voter.replica):
+                self._connect(voter, row.address)
         self.next_list_at = now + (LIST_REFRESH_INTERVAL if self._knows_all_voters() else LIST_RETRY_INTERVAL)
 
     def _knows_all_voters(self) -> bool:

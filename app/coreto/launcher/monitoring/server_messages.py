@@ -10,6 +10,7 @@ The server's `status` is polled regularly, and these keys in the reply are used:
     last, missing       the last index in the server's log, and the number of missing entries
     voters, role        the names of the voters, and whether this server is a "learner", which has no vote
     coordinator, epoch  the coordinator's name (empty if unknown), and its epoch number
+    skipped_from_reference   an excerpt of the first reply or row from the reference that was unusable
 """
 
 from __future__ import annotations
@@ -44,10 +45,29 @@ class ServerMessages:
         self._reminder_delay = FIRST_REMINDER_SECONDS
         self._is_behind = False
         """Whether we have reported that the server fell behind, but not yet that it caught up."""
+        self._has_reported_reference = False
 
     def on_status(self, status: Mapping[str, Any], now: float, *, has_faults: bool = False) -> list[str]:
         """Return a notice for each change that this `status` shows. `has_faults`: whether network faults affect
         this server."""
+        status = dict(status)
+        skipped = status.pop("skipped_from_reference", "")
+        return [*self._reference_notice(skipped), *self._changes(status, now, has_faults=has_faults)]
+
+    def _reference_notice(self, skipped: str) -> list[str]:
+        if not skipped or self._has_reported_reference:
+            return []
+        self._has_reported_reference = True
+        return [
+            _(
+                "{name} ignores what it can't read from the reference, such as {excerpt}. It expects a map with an "
+                "integer 'rank', or with a 'list' of maps whose 'name' is text.",
+                name=self._name,
+                excerpt=skipped,
+            )
+        ]
+
+    def _changes(self, status: Mapping[str, Any], now: float, *, has_faults: bool) -> list[str]:
         # An empty status carries no information, so it neither starts nor ends a wait.
         if status.get("quorum") is not True:
             return self._waiting_reminders(status, now, has_faults=has_faults) if status else []

@@ -21,7 +21,7 @@ from typing import Any
 from coreto.client.cluster_state import SurveyedServer
 from coreto.client.membership import Members, may_fail
 from coreto.client.refusals import conflict_of
-from coreto.core.health.observations import read_status
+from coreto.core.health.observations import ServerStatus, read_status
 from coreto.core.health.state import VoterState
 from coreto.journal.event_sentences import describe_unfit_reason
 from coreto.output.dates import time_of_day, write_offset
@@ -30,6 +30,7 @@ from coreto.prompt.cluster.fitness import slow_writes_text
 from coreto.prompt.cluster.state import ABSENT, ROLE_LABELS, RUNNING_STATES, STATE_LABELS, ClusterView, state_details
 from coreto.texts import N_, _
 from coreto.texts.quantities import write_shift
+from coreto.wire.replies import read_integer
 from coreto.wire.request_readers import read_address
 
 STATUS_LABELS = {
@@ -234,14 +235,12 @@ def _absence_reason(state: VoterState) -> str:
 
 def _memberships(reports: Sequence[SurveyedServer]) -> dict[str, str]:
     """Return `voter` or `learner` for each server. The voters are those in the report with the newest epoch."""
-    statuses = [report.status for report in reports if isinstance(report.status.get("voters"), list)]
-    newest_status = max(
-        statuses, key=lambda status: (int(status.get("epoch") or 0), int(status.get("commit") or 0)), default={}
-    )
+    statuses = [read_status(report.status) for report in reports if isinstance(report.status.get("voters"), list)]
+    newest_status = max(statuses, key=lambda status: (status.epoch or 0, status.commit or 0), default=ServerStatus())
     self_reported = [report.name for report in reports if report.status.get("role") == "learner"]
-    reported_by_others = [name for status in statuses for name in status.get("learners") or ()]
-    memberships = {str(name): "learner" for name in (*self_reported, *reported_by_others)}
-    memberships |= {str(name): "voter" for name in newest_status.get("voters", [])}
+    reported_by_others = [name for status in statuses for name in status.learners]
+    memberships = dict.fromkeys((*self_reported, *reported_by_others), "learner")
+    memberships |= dict.fromkeys(newest_status.voters, "voter")
     return memberships
 
 
@@ -285,8 +284,7 @@ def _commit_rate(earlier_report: SurveyedServer | None, report: SurveyedServer) 
 
 
 def _status_number(report: SurveyedServer, key: str) -> int:
-    value = report.status.get(key)
-    return value if isinstance(value, int) else 0
+    return read_integer(report.status.get(key)) or 0
 
 
 def _server_cell(key: str, value: object) -> object:

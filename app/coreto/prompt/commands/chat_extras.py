@@ -20,6 +20,7 @@ from coreto.prompt.names.protection import protect
 from coreto.prompt.session import ChatSession
 from coreto.prompt.written_files import write_parts
 from coreto.texts import N_, _, plural
+from coreto.wire.replies import read_receipt
 
 FETCH_SECONDS = 1.0
 """Seconds between announcing a channel's new name and renaming it. Prompts of an old release (see `_has_older_forms`)
@@ -95,7 +96,7 @@ def _topic(session: ChatSession, text: str = "") -> Done | Sent:
     action = " ".join(["*", user, _("changed the topic to: {topic}", topic=text)])
     if _has_older_forms(session):
         session.chat.publish(user, channel, action)
-    message = ChatMessage(channel, user, action, time.time(), is_own=True, index=reply.get("index", 0))
+    message = ChatMessage(channel, user, action, time.time(), is_own=True, index=read_receipt(reply).index)
     return Sent(
         _("The topic of {channel} is: {topic}", channel=channel, topic=text),
         message,

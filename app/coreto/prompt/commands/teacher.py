@@ -98,7 +98,7 @@ def _manage_names(session: ChatSession, action: str, rest: str) -> Done | Rows:
             return teacher_answers.admit(session)
         case "mute-author" if rest.strip(QUOTES):
             reply = session.chat.moderate("mute_author", number=index_of(session, rest.strip(QUOTES)))
-            return Done(_mute_confirmation(session, reply["user"], reply))
+            return Done(_mute_confirmation(session, reply.get("user", ""), reply))
         case "code" if rest:
             return renew_code(session, _user_name(rest))
         case "free" if rest:

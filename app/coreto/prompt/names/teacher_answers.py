@@ -39,7 +39,7 @@ def confirm(session: ChatSession, user: str, digits: int) -> Done:
 
 
 def admit(session: ChatSession) -> Done:
-    admitted = session.chat.moderate("admit")["admitted"]
+    admitted = session.chat.moderate("admit").get("admitted")
     if admitted:
         sentences = [_("Admitted, without access to earlier private messages: {users}.", users=", ".join(admitted))]
     else:

@@ -1,0 +1,140 @@
+"""A reply that can't be read gets a diagnosis at once, and no server gets a write twice."""
+
+import math
+
+import msgpack
+import pytest
+
+from coreto import Client, ProtocolError
+from coreto.core.client.server_count import PROBES_PER_ROUND, ROUNDS_MAX, ROUNDS_SECONDS, ServerCount
+from coreto.core.client.session import Session
+from coreto.core.settings import DEFAULTS
+from coreto.launcher.monitoring.server_messages import ServerMessages
+from coreto.wire.envelope import UnreadableReplyError, excerpt_of
+from coreto.wire.replies import read_list_rows, skipped_part
+from tests.support.student_system import StudentSystem
+
+pytestmark = pytest.mark.processes
+
+GOOD = {}
+BROKEN = {"*": b"OK"}
+BROKEN_PUBLISH = {"publish": b"OK"}
+
+
+@pytest.mark.parametrize("server", [BROKEN, BROKEN_PUBLISH])
+def test_write_with_an_unreadable_reply_is_not_confirmed_and_not_repeated(server):
+    with StudentSystem(server) as system, Client(system.address) as client, pytest.raises(ProtocolError) as caught:
+        client.publish("ana", "geral", "oi")
+    assert system.receivers_of("publish") == [0]
+    assert (caught.value.code, caught.value.status) == ("unknown", 6)
+    for part in (system.address, "'publish'", "MessagePack or JSON map", "got 'OK'", "not confirmed"):
+        assert part in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    "servers", [(BROKEN, GOOD), (BROKEN, BROKEN, GOOD), (BROKEN_PUBLISH | {"users": {"users": []}}, GOOD)], ids=str
+)
+def test_requests_succeed_behind_a_broker_with_one_good_server(servers):
+    with StudentSystem(*servers) as system, Client(system.address) as client:
+        for _message in range(2):
+            assert client.publish("ana", "geral", "oi") == {"status": "OK"}
+        assert system.receivers_of("publish") == [*range(len(servers))] * 2
+        assert client.channels() == ["geral"]
+
+
+def test_read_with_only_unreadable_replies_is_a_protocol_error():
+    with StudentSystem(BROKEN) as system, Client(system.address) as client:
+        with pytest.raises(ProtocolError, match="got 'OK'") as caught:
+            client.users()
+        assert caught.value.code == "protocol"
+
+
+def test_reply_that_would_overflow_the_stack_is_refused_with_the_limit():
+    reply = b"\x81" + msgpack.packb("status") + b"\x91" * 1000 + b"\x01"
+    with (
+        StudentSystem({"users": reply}) as system,
+        Client(system.address) as client,
+        pytest.raises(ProtocolError, match="at most 256 levels"),
+    ):
+        client.users()
+
+
+def test_python_api_returns_odd_fields_unchanged():
+    data = {"status": "OK", "seq": "7", "index": [1], "mine": {"a": b"x"}}
+    with StudentSystem({"publish": data}) as system, Client(system.address) as client:
+        assert client.publish("ana", "geral", "oi") == data
+
+
+def test_write_sent_directly_to_a_server_fails_without_probes():
+    session = Session(lambda: "id", DEFAULTS)
+    session.submit("login", {"user": "ana"}, 0.0)
+    (attempt,) = session.take(is_direct=True)
+    session.on_unreadable(attempt.token, UnreadableReplyError("map", b"OK"), 0.0, is_direct=True)
+    assert [result.code for result in session.ended()] == ["unknown"]
+    assert session.take() == []
+
+
+def test_write_fails_with_the_diagnosis_if_the_probes_get_no_reply():
+    session = Session(lambda: "id", DEFAULTS)
+    session.submit("login", {"user": "ana"}, 0.0)
+    session.on_unreadable(session.take()[0].token, UnreadableReplyError("map", b"OK"), 0.0)
+    assert {attempt.service for attempt in session.take()} == {"users"}
+    session.tick(DEFAULTS.client_attempt)
+    assert [result.unreadable.excerpt for result in session.ended()] == ["'OK'"]
+    assert session.take() == []
+
+
+@pytest.mark.parametrize(
+    ("order", "now", "servers", "rounds"),
+    [(list, 0.0, 1, ROUNDS_MAX), (list, ROUNDS_SECONDS, 1, 1), (reversed, 0.0, 2, 1)],
+)
+def test_servers_with_equal_replies_are_told_apart_by_their_order(order, now, servers, rounds):
+    count, sent = ServerCount(1, 0.0, 5.0), 0
+    while probes := count.take_probes():
+        sent += len(probes)
+        for probe in order(probes):
+            count.on_reply(probe, "alike", now)
+    assert (count.is_done, count.at_least, sent) == (True, servers, rounds * PROBES_PER_ROUND)
+
+
+@pytest.mark.parametrize(
+    ("reply", "command", "status", "words"),
+    [
+        ({"list": {"list": ["s1", "s2"]}}, "list", 0, "Live servers: 2"),
+        ({"list": {"list": None}}, "list", 0, "Live servers: 0"),
+        ({"list": {"list": {"s1": 1}}}, "list", 6, "got {'s1': 1}"),
+        ({"list": b"s1,s2"}, "list", 6, "got 's1,s2'"),
+        ({"clock": {"time": math.nan}}, "poll-clock", 0, "got nan"),
+    ],
+)
+def test_admin_command_shows_an_odd_reply_or_names_the_mistake(run_cli, reply, command, status, words):
+    with StudentSystem(reply) as system:
+        done = run_cli("admin", command, "--reference", system.address)
+    assert done.returncode == status
+    assert words in " ".join((done.stdout + done.stderr).split())
+
+
+@pytest.mark.parametrize(
+    ("received", "excerpt"),
+    [
+        (b"\x1b[2J", r"'\x1b[2J'"),
+        ("não".encode(), "'não'"),
+        (msgpack.packb(["ana"]), "['ana']"),
+        (b"\xc1\xff\x00", r"b'\xc1\xff\x00'"),
+        (b"x" * 10**6, "'" + "x" * 79 + "…"),
+    ],
+    ids=["escape", "accent", "list", "binary", "long"],
+)
+def test_excerpt_is_short_and_safe(received, excerpt):
+    assert excerpt_of(received) == excerpt
+
+
+def test_server_skips_a_bad_row_from_its_reference_and_says_so_once():
+    data = {"list": [{"name": ["x1", 2]}, {"name": "s2", "addr": "host:1"}]}
+    assert [(row.name, row.address) for row in read_list_rows(data["list"])] == [("s2", "tcp://host:1")]
+    messages = ServerMessages("s1", [1])
+    status = {"skipped_from_reference": skipped_part(data)}
+    (notice,) = [notice for now in (0.0, 60.0) for notice in messages.on_status(status, now)]
+    assert "['x1', 2]" in notice
+    assert skipped_part({"rank": 2**64}) == "{'rank': 18446744073709551616}"
+    assert not skipped_part({"rank": 2, "list": None})

@@ -1,0 +1,66 @@
+"""A student's programs on loopback, whose replies a test can replace."""
+
+import threading
+import time
+from contextlib import suppress
+
+import msgpack
+import zmq
+
+
+class StudentSystem:
+    """One socket that plays the broker, its servers in turn, and the reference.
+
+    Each of `servers` maps a service to the `data` of its reply, or to the reply's bytes. "*" stands for every service.
+    """
+
+    def __init__(self, *servers):
+        self._context = zmq.Context()
+        self._socket = self._context.socket(zmq.ROUTER)
+        self._proxy = self._context.socket(zmq.PUB)
+        self.address, self.proxy = (
+            f"tcp://127.0.0.1:{socket.bind_to_random_port('tcp://127.0.0.1')}" for socket in (self._socket, self._proxy)
+        )
+        self.servers = servers or ({},)
+        self.defaults = {
+            "login": {"status": "sucesso"},
+            "channel": {"status": "sucesso"},
+            "publish": {"status": "OK"},
+            "users": {"users": ["ana"]},
+            "channels": {"channels": ["geral"]},
+            "list": {"list": [{"name": "s1", "rank": 1, "address": self.address}]},
+            "clock": {"time": time.time()},
+        }
+        self.requests = []
+        """The number of the server, and the service."""
+        self._thread = threading.Thread(target=self._serve)
+
+    @property
+    def chat_flags(self):
+        return "--broker", self.address, "--reference", self.address, "--proxy-sub", self.proxy
+
+    def receivers_of(self, service):
+        return [number for number, asked in self.requests if asked == service]
+
+    def _serve(self):
+        with suppress(zmq.ContextTerminated):
+            while True:
+                *route, raw = self._socket.recv_multipart()
+                service = msgpack.unpackb(raw)["service"]
+                number = len(self.requests) % len(self.servers)
+                self.requests.append((number, service))
+                server = self.servers[number]
+                reply = server.get(service, server.get("*", self.defaults.get(service, {"status": "erro"})))
+                if not isinstance(reply, bytes):
+                    reply = msgpack.packb({"service": service, "data": reply})
+                self._socket.send_multipart([*route, reply])
+        self._socket.close(linger=0)
+
+    def __enter__(self):
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_error):
+        self._proxy.close(linger=0)
+        self._context.term()
+        self._thread.join()
