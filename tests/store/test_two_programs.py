@@ -20,7 +20,7 @@ def test_a_file_in_use_by_another_program_is_refused(tmp_path):
     held.replica_before_bootstrap()
     other = subprocess.run([sys.executable, "-c", OPEN, tmp_path], capture_output=True, text=True, check=False)
     assert "StoreError" in other.stderr
-    assert "--data" in other.stderr
+    assert "open in another program" in other.stderr
     held.close()
 
 
@@ -36,6 +36,6 @@ def test_a_file_that_was_closed_can_be_opened_again(tmp_path):
 def test_file_already_open_in_the_same_program_is_refused(tmp_path):
     held = ServerStore(tmp_path)
     held.replica_before_bootstrap()
-    with pytest.raises(StoreError, match="--data"):
+    with pytest.raises(StoreError, match="open in another program"):
         ServerStore(tmp_path)
     held.close()

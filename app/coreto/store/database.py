@@ -18,9 +18,11 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, sync_directory
+from coreto.store.lease_file import Fence, Lease
 from coreto.store.migrations import Migration, migrate, newest_format
 from coreto.store.wal import WAL_SUFFIX, find_wal_damage
 from coreto.texts import ExplainedError, Sentence, _
+from coreto.wire.names import printable
 
 APPLICATION_ID = 0x436F7265
 """Marks Coreto's files ("Core" in ASCII). A database without this mark is refused."""
@@ -72,6 +74,40 @@ class DamagedFileError(StoreError):
         return f"{self._problem}: {remedy}."
 
 
+class TakenOverError(DiskError):
+    """Raised if another machine has taken over the folder of an open database. `args[0]` is the halt reason."""
+
+
+class FencedConnection(sqlite3.Connection):
+    """A connection that leaves its files alone once another machine has taken over their folder (see `lease_file`)."""
+
+    fence: Fence
+
+    def require_folder(self) -> None:
+        if rival := self.fence.rival():
+            raise TakenOverError(_taken_over_by(rival))
+
+    def close(self) -> None:
+        if self.fence.rival() is None:
+            super().close()
+            return
+        import ctypes
+
+        # Closing would copy our outdated pages into the database, and delete the new holder's write-ahead file. A
+        # reference that is never released also keeps Python from closing the connection at exit.
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(self))
+
+
+def _taken_over_by(rival: Lease) -> Sentence:
+    return Sentence("folder_taken", {"machine": printable(rival.machine)})
+
+
+def require_folder(connection: sqlite3.Connection) -> None:
+    """Raise `TakenOverError` if another machine has taken over the database's folder."""
+    if isinstance(connection, FencedConnection):
+        connection.require_folder()
+
+
 def open_database(
     path: Path,
     schema: Sequence[str],
@@ -96,12 +132,18 @@ def open_database(
                 wanted=".".join(map(str, SQLITE_MIN)),
             )
         )
+    fence = Fence(path, writes=upgrade)
+    if rival := fence.rival():
+        raise StoreError(f"{_taken_over_by(rival)}.")
     try:
         make_folder(path.parent)
         path.touch(OWNER_ONLY_FILE)
         _refuse_damaged_wal(path, remedy)
         # With `isolation_level=None`, Python begins no transactions by itself; `Transaction` does that.
-        connection = sqlite3.connect(path, timeout=BUSY_SECONDS, isolation_level=None, cached_statements=256)
+        connection = sqlite3.connect(
+            path, timeout=BUSY_SECONDS, isolation_level=None, cached_statements=256, factory=FencedConnection
+        )
+        connection.fence = fence
     except (OSError, DiskError) as error:
         raise unusable(path, error, remedy) from None
     try:
@@ -129,15 +171,18 @@ class Transaction:
         self._around_sync = around_sync
 
     def __enter__(self) -> None:
+        require_folder(self._connection)
         self._connection.execute("BEGIN IMMEDIATE")
 
     def __exit__(self, error_type: type[BaseException] | None, *_error: object) -> None:
         is_committed = False
         try:
             if error_type is None:
+                require_folder(self._connection)
                 with self._around_sync:
                     self._connection.execute("COMMIT")
                 is_committed = True
+                require_folder(self._connection)  # the commit may have stalled, and must then not be acknowledged
         finally:
             if not is_committed:
                 with contextlib.suppress(DiskError):
@@ -158,6 +203,9 @@ def damaged(problem: Sentence | str) -> DiskError:
 def explain(path: Path, error: Exception, remedy: Sentence = SERVER_REMEDY) -> Sentence:
     """Return why a running role halts, as a sentence with no full stop at the end. Only that for a damaged file has the
     `remedy`."""
+    if isinstance(error, TakenOverError):
+        reason: Sentence = error.args[0]
+        return reason
     code = _primary_code(error)
     # An error from `damaged` may carry a `Sentence`, which stays untranslated until it is shown.
     problem = error.args[0] if error.args and isinstance(error.args[0], Sentence) else str(error)
@@ -184,6 +232,14 @@ def unusable(path: Path, error: Exception, remedy: Sentence = SERVER_REMEDY) -> 
         )
     if _primary_code(error) == sqlite3.SQLITE_FULL:
         return StoreError(_("The disk that holds {path} is full: free some space there, then try again.", path=path))
+    if _primary_code(error) == sqlite3.SQLITE_BUSY:
+        return StoreError(
+            _(
+                "The file {path} is open in another program, such as a database viewer: close it there, then try "
+                "again.",
+                path=path,
+            )
+        )
     return StoreError(
         _(
             "The file {path} cannot be used ({error}): choose another folder with --data.",

@@ -24,6 +24,9 @@ MOVE_SECONDS = 2.0
 MOVE_PAUSE = 0.02
 """Seconds between two attempts to rename it."""
 
+_MOUNTS = Path("/proc/self/mounts")
+_NETWORK_FILE_SYSTEMS = ("nfs", "cifs", "smb", "afs", "ceph", "lustre", "9p", "virtiofs", "vboxsf", "fuse.")
+
 # For the functions of Windows that set who may use a file.
 _DACL_SECURITY_INFORMATION = 4
 _TOKEN_QUERY = 8
@@ -138,3 +141,27 @@ def sync_directory(path: Path) -> None:
 def is_missing_or_empty(path: Path) -> bool:
     """Whether there is nothing at `path`, or an empty file. A folder is neither, although on Windows its size is 0."""
     return not path.exists() or (path.is_file() and path.stat().st_size == 0)
+
+
+def is_on_own_disk(folder: Path) -> bool:
+    """Whether a folder, which need not exist yet, is known to be on a disk of this computer."""
+    with contextlib.suppress(OSError):
+        existing_folder = next(
+            ancestor for ancestor in (folder.resolve(), *folder.resolve().parents) if ancestor.exists()
+        )
+        if sys.platform == "darwin":
+            # macOS has no /proc, so compare with a folder that is always on the computer's own disk.
+            return existing_folder.stat().st_dev == Path("/private/var").stat().st_dev
+        # A line has the device, the mount point (with `\040` for a space) and the type of the file system.
+        mounts = [line.split()[1:3] for line in _MOUNTS.read_text("utf-8", "replace").splitlines()]
+        file_systems = {Path(mount_point.replace("\\040", " ")): file_system for mount_point, file_system in mounts}
+        file_system = next(
+            (
+                file_systems[ancestor]
+                for ancestor in (existing_folder, *existing_folder.parents)
+                if ancestor in file_systems
+            ),
+            "",
+        )
+        return file_system != "" and not file_system.startswith(_NETWORK_FILE_SYSTEMS)
+    return False  # Windows has no list of mounts

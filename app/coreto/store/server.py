@@ -48,6 +48,7 @@ from coreto.store.database import (
     damaged,
     explain,
     open_database,
+    require_folder,
     unusable,
 )
 from coreto.store.files import is_missing_or_empty
@@ -162,6 +163,10 @@ class ServerStore:
             initial_values["addresses"] = addresses
         values = {key: msgspec.msgpack.encode(value) for key, value in initial_values.items()}
         self._write_meta({**values, "birth": msgspec.msgpack.encode(bootstrap_record)})
+
+    def peer_addresses(self) -> tuple[str, ...]:
+        """Return the last known address of each peer."""
+        return tuple(map(str, self._optional_value("addresses", ())[1::2]))
 
     def store_addresses(self, addresses: dict[str, str]) -> None:
         """Replace the addresses of these peers, by replica id, before the server starts."""
@@ -308,6 +313,7 @@ class ServerStore:
         SQLite would go on writing to the open file without an error. The server would then acknowledge writes that its
         next start cannot find.
         """
+        require_folder(self._connection)
         if _file_ids(self._paths) != self._file_ids_at_open:
             raise MovedError
 

@@ -153,8 +153,8 @@ SENTENCES = {
     "search_where": N_("The value of 'places' is not valid: send a list of at most {limit} names, or no list."),
     "search_what": N_("The request has no words to search for: send them under 'text'."),
     "clock_far": N_(
-        "Without the cluster key, a clock can be set only to within {limit} s of the true time: set it on the "
-        "cluster's first machine, or give the admin command the code that `coreto key` prints there."
+        "Without the cluster key, a clock can be set only to within {limit} s of the true time: set it at the "
+        "teacher's prompt, or give the admin command the code that `coreto key` prints on the broker's machine."
     ),
     "not_coordinator": N_(
         "This server is not the coordinator: send the request to '{name}', which the reference lists as coordinator."
@@ -227,6 +227,10 @@ SENTENCES = {
     "file_moved": N_(
         "the file {path} was moved or removed while in use; put it back, or start the server again without --genesis: "
         "it then joins as a new server and copies everything from the others"
+    ),
+    "folder_taken": N_(
+        "Coreto on the machine {machine} took over the shared data folder while this one wasn't responding; close "
+        "Coreto here, and continue there"
     ),
     "disk_full": N_("the disk is full, and {path} could not be written"),
     "disk_failed": N_(

@@ -136,7 +136,7 @@ def test_interrupted_creation_of_a_cluster_can_be_repeated(folder):
     assert {bootstrap_record.cluster for bootstrap_record in identities}.isdisjoint(
         bootstrap_record.cluster for bootstrap_record in lost
     )
-    assert sorted(entry.name for entry in folder.path.iterdir()) == ["lock", "servers"]
+    assert sorted(entry.name for entry in folder.path.iterdir()) == ["lock", "lock.lease", "servers"]
 
 
 def test_server_folder_with_an_empty_database_is_not_counted_as_a_server(folder):
@@ -318,6 +318,7 @@ def test_user_files_in_the_data_folder_survive_every_wipe(folder):
     folder.wipe_role(folder.server("s1"))
     folder.wipe_role(folder.reference)
     folder.wipe()
+    folder.release()
     assert {path for path in folder.path.rglob("*") if path.is_file()} == {*own_files, folder.path / "lock"}
 
 
@@ -327,6 +328,7 @@ def test_wipe_deletes_the_nats_stream_whatever_its_files_are_called(folder):
         (folder.stream / path).parent.mkdir(parents=True, exist_ok=True)
         (folder.stream / path).write_text("nats://127.0.0.1:4222" if path == "addresses" else "of NATS")
     folder.wipe()
+    folder.release()
     assert [entry.name for entry in folder.path.iterdir()] == ["lock"]
 
 
@@ -379,6 +381,7 @@ def test_database_with_a_damaged_beginning_is_deleted_by_a_reset(folder, lost_by
     file = folder.server("s1") / FILE_NAME
     file.write_bytes(bytes(lost_bytes) + file.read_bytes()[lost_bytes:])
     folder.wipe()
+    folder.release()
     assert list(content(folder.path)) == ["lock"]
 
 

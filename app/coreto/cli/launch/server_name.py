@@ -19,9 +19,8 @@ from coreto.client.errors import ClientError
 from coreto.client.reference_list import ask_each, ask_list
 from coreto.net.sockets import end_context, make_context
 from coreto.net.system_blocks import system_name
-from coreto.prompt.names.saved_codes import is_on_own_disk
 from coreto.store.database import StoreError
-from coreto.store.files import make_folder, write_whole
+from coreto.store.files import is_on_own_disk, make_folder, write_whole
 from coreto.store.server import read_bootstrap_record
 from coreto.texts import SENTENCES, _
 from coreto.texts.user_text import UnreadableError, read_file

@@ -112,9 +112,10 @@ class ControlWorker(Worker):
                 send(self._socket, (*route, msgspec.msgpack.encode(self._reply_to(payload))))
 
     def close(self) -> None:
-        """Delete the file with the address and the token."""
+        """Delete the file with the address and the token, unless another machine has taken over the folder."""
         with suppress(OSError):  # clients can handle a stale file, since a killed cluster leaves one too
-            self._control_file.unlink(missing_ok=True)
+            if self._token.encode() in self._control_file.read_bytes():
+                self._control_file.unlink()
 
     def _run_job(self, job: Callable[[], None]) -> None:
         try:

@@ -2,6 +2,7 @@
 
     lock             locked while a cluster uses this folder
     lock.machine     the name of the machine that holds the lock, because several may share this folder
+    lock.lease       shows that the holder is alive, to machines that don't see the lock (see `folder_lease`)
     control.json     address and token of the control endpoint
     reference/       data of the reference
     servers/s1/ …    one folder for each server
@@ -34,16 +35,12 @@ A crash before step 1 leaves the old servers in use. After a later crash, the ne
 
 from __future__ import annotations
 
-import errno
 import itertools
 import os
 import secrets
-import socket
-import sys
 from collections.abc import Collection, Iterator
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from pathlib import Path
-from typing import IO
 
 from coreto.core.consensus.stream import Bookmark
 from coreto.core.interfaces import DamageError
@@ -55,18 +52,19 @@ from coreto.launcher.data.deletion import (
     replace_folder,
     vacate,
 )
+from coreto.launcher.data.folder_lock import MACHINE_SUFFIX
+from coreto.launcher.data.folder_lock import FolderLock as FolderLock  # noqa: PLC0414 -- part of this module's interface
+from coreto.launcher.data.folder_lock import try_lock as try_lock  # noqa: PLC0414 -- part of this module's interface
 from coreto.launcher.data.key_file import KEY_FILE, TEACHER_KEY_FILE
 from coreto.launcher.data.lab_state import LAB_FILE
 from coreto.launcher.data.ownership import is_own_file, is_system_file
-from coreto.net import cancellation
 from coreto.store.database import DamagedFileError, StoreError
-from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory, write_whole
+from coreto.store.files import make_folder, make_private, move, sync_directory, write_whole
+from coreto.store.lease_file import LEASE_SUFFIX
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
 from coreto.store.server import FILE_NAME, BootstrapRecord, ServerStore, inspected, opened, read_bootstrap_record
 from coreto.texts import ExplainedError, Sentence, _
-from coreto.texts.user_text import UnreadableError, read_file
 from coreto.wire.log import Config, Voter, chain_at
-from coreto.wire.names import printable
 
 SERVERS = "servers"
 PEOPLE = "people"
@@ -86,7 +84,6 @@ SERVER_LOCK = "server.lock"
 """The lock file of a server that was started with `coreto server`."""
 SINGLE_NEW, SINGLE_OLD = "server.new", "server.old-"
 """Like `servers.new` and `servers.old-`, in a `coreto server` folder."""
-_MACHINE_SUFFIX = ".machine"
 # The names that Coreto creates directly in a data folder. A user's file may have such a name too, so `is_own_file`
 # decides whether Coreto has written a file.
 _OWN_NAMES = frozenset(
@@ -96,7 +93,8 @@ _OWN_PREFIXES = (
     OLD_SERVERS,
     BEFORE_UPGRADE,
     f".{BEFORE_UPGRADE}",
-    _LOCK + _MACHINE_SUFFIX,
+    _LOCK + MACHINE_SUFFIX,
+    _LOCK + LEASE_SUFFIX,
     FILE_NAME,
     SERVER_LOCK,
     SINGLE_NEW,
@@ -117,7 +115,7 @@ class DataFolder:
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self._lock = FolderLock(path / _LOCK)
+        self._lock = FolderLock(path / _LOCK, has_lease=True)
         self.has_finished_erasing = False
         """Whether `take` completed an interrupted `coreto erase`."""
 
@@ -454,94 +452,3 @@ def in_use_elsewhere_message(machine: str, folder: Path) -> str:
         machine=machine,
         folder=folder,
     )
-
-
-MACHINE_BYTES_MAX = 1_000
-TAKE_TRIES = 3
-TAKE_PAUSE = 0.01
-"""Seconds between attempts to take the lock."""
-
-
-class FolderLock:
-    """A lock file. The system releases the lock when the program exits, even after a crash."""
-
-    def __init__(self, path: Path) -> None:
-        self.path = path
-        self._machine_file = path.with_name(path.name + _MACHINE_SUFFIX)
-        """Names the machine that holds the lock. It is a separate file because Windows doesn't let other programs read
-        the locked part of a file."""
-        self._file: IO[bytes] | None = None
-        """The lock file, which stays open while we hold the lock."""
-        self._is_signed = False
-        """Whether `sign` has written `_machine_file`, which `release` must then delete."""
-
-    def take(self) -> bool:
-        """Try to take the lock; return False if another program holds it. Raise `OSError` if the file cannot be
-        created or locked."""
-        self.path.touch(OWNER_ONLY_FILE)
-        make_private(self.path)  # any user who can open the file can lock it
-        with ExitStack() as stack:
-            file = stack.enter_context(self.path.open("ab"))
-            # Try several times: another program's `is_held` takes the lock for an instant.
-            for tries_left in reversed(range(TAKE_TRIES)):
-                if try_lock(file):
-                    self._file = file
-                    stack.pop_all()  # keep the file open: closing it would release the lock
-                    with suppress(OSError):
-                        self._machine_file.unlink()  # a killed program leaves it behind
-                    return True
-                if tries_left:
-                    cancellation.sleep(TAKE_PAUSE)
-        return False
-
-    def is_held(self) -> bool:
-        """Whether a running program holds the lock."""
-        try:
-            with self.path.open("rb+") as file:
-                return not try_lock(file)
-        except OSError:
-            return False
-
-    def release(self) -> None:
-        """Release the lock, so that another program can take it."""
-        if self._file is not None:
-            if self._is_signed:
-                with suppress(OSError):
-                    self._machine_file.unlink()
-            self._file.close()
-            self._file = None
-            self._is_signed = False
-
-    def sign(self) -> None:
-        """Write this machine's name next to our lock. Lab machines often share a network home folder, and this lets an
-        error message on another machine say where the cluster is running."""
-        with suppress(OSError):  # if the disk is full, the servers will report it
-            write_whole(self._machine_file, socket.gethostname().encode())
-            self._is_signed = True
-
-    def held_elsewhere(self) -> str:
-        """Return the name of the machine that holds the lock, if it is known to be another machine."""
-        try:
-            machine = printable(read_file(self._machine_file, MACHINE_BYTES_MAX).strip())
-        except (OSError, UnreadableError):
-            return ""
-        return machine if machine != socket.gethostname() and self.is_held() else ""
-
-
-def try_lock(file: IO[bytes]) -> bool:
-    """Return False if another program holds the lock; raise `OSError` if the file system doesn't support locks."""
-    try:
-        if sys.platform != "win32":
-            import fcntl
-
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        else:
-            import msvcrt
-
-            msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)
-    except OSError as error:
-        # "Already locked" is EWOULDBLOCK from flock(2), EACCES on Windows, and 0 under Wine.
-        if error.errno in (errno.EWOULDBLOCK, errno.EACCES, 0):
-            return False
-        raise OSError(error.errno, _("its disk cannot lock files, as happens with network folders")) from None
-    return True

@@ -127,6 +127,7 @@ def _is_name_code(path: Path) -> bool:
 _CHECKS: dict[str, Callable[[Path], bool]] = {
     r"((server|reference)\.)?lock|people/[0-9a-f]{32}\.lock": lambda path: False,  # ours are empty
     r"((server|reference)\.)?lock\.machine": partial(_matches, rb"[\w.-]+\Z"),
+    r"((server|reference)\.)?lock\.lease": partial(_matches, rb"coreto lease "),
     r"(cluster|teacher)(\.\d+)?\.key(\.next)?": _is_key,
     r"control\.json": partial(_is_json_with, ("address", "token", "pid")),
     r"lab\.json": partial(_is_json_with, ("first", "cluster", "format")),

@@ -42,7 +42,7 @@ class OfflineFolder:
         self.is_single = has_server or self.is_reference
         """Whether the folder belongs to a single role that was started on its own."""
         self.cluster = DataFolder(path)
-        self._lock = FolderLock(path / (REFERENCE_LOCK if self.is_reference else SERVER_LOCK))
+        self._lock = FolderLock(path / (REFERENCE_LOCK if self.is_reference else SERVER_LOCK), has_lease=True)
         """Used only if `is_single`. A cluster's folder is locked through `cluster`."""
 
     def __enter__(self) -> Self:

@@ -26,7 +26,7 @@ from coreto.launcher.data.deletion import delete_own_files
 from coreto.launcher.data.folder import OLD_SERVERS, SERVERS, DataFolder, FolderError
 from coreto.launcher.data.ownership import DATABASE_SUFFIXES
 from coreto.launcher.offline.backup import FORMAT, BackedUpServer, Manifest, read_manifest, write_manifest
-from coreto.store.database import DiskError, StoreError
+from coreto.store.database import DamagedFileError, DiskError, StoreError
 from coreto.store.files import is_missing_or_empty, make_folder, make_private, sync_directory
 from coreto.store.server import FILE_NAME, inspected
 from coreto.texts import _
@@ -45,6 +45,8 @@ class _ServerFile(NamedTuple):
     is_voter: bool = False
     """Whether its own log names it as a voter. A new replica becomes one only after it has copied the log."""
     is_blank: bool = False
+    is_in_use: bool = False
+    """Whether the file may be intact, but can't be opened now, for example because another program has it open."""
 
 
 def blank_disk(folder: DataFolder, name: str) -> None:
@@ -116,6 +118,8 @@ def fuller_copy_advice(data: Path, cluster: str, last_index: int) -> str:
 def fuller_copy_advice_for(folder: DataFolder) -> str:
     """Return `fuller_copy_advice` for the stopped servers in a folder."""
     servers = [_read_server_file(server_folder) for server_folder in folder.server_folders()]
+    if any(server.is_in_use for server in servers):  # it may have the longest log of all
+        return ""
     best_server = max(servers, key=lambda server: (server.last, server.cluster), default=_ServerFile(folder.path))
     return fuller_copy_advice(folder.path, best_server.cluster, best_server.last.index)
 
@@ -123,7 +127,16 @@ def fuller_copy_advice_for(folder: DataFolder) -> str:
 def _read_server_file(folder: Path) -> _ServerFile:
     if is_missing_or_empty(folder / FILE_NAME):
         return _ServerFile(folder, is_blank=True)
-    with suppress(StoreError, DamageError, DiskError), inspected(folder) as store:
+    try:
+        return _read_intact_file(folder)
+    except (DamagedFileError, DamageError, DiskError):
+        return _ServerFile(folder)
+    except StoreError:
+        return _ServerFile(folder, is_in_use=True)
+
+
+def _read_intact_file(folder: Path) -> _ServerFile:
+    with inspected(folder) as store:
         identity = store.bootstrap_record()
         last_batch = store.log.last_batch()
         if identity is None:
@@ -133,7 +146,6 @@ def _read_server_file(folder: Path) -> _ServerFile:
         _index, config = [(0, identity.initial_config), *store.log.configs()][-1]
         is_voter = any(voter.replica == identity.replica for voter in config.voters)
         return _ServerFile(folder, identity.cluster, last_batch.position, is_voter)
-    return _ServerFile(folder)
 
 
 def _superseded_copies(data: Path, server: _ServerFile) -> list[Path]:

@@ -70,8 +70,8 @@ class FileMemory:
     def code_of(self, user: str, cluster: str = "") -> str:
         return self._codes.code_of(user, cluster)
 
-    def keep_code(self, user: str, code: str, cluster: str = "") -> None:
-        self._codes.keep(user, code, cluster)
+    def keep_code(self, user: str, code: str, cluster: str = "") -> str:
+        return self._codes.keep(user, code, cluster)
 
     def close(self) -> None:
         """Release the lock on the user's file."""

@@ -6,24 +6,23 @@ the same address, the main file is set aside as `HASH.CLUSTER.code`.
 
 HASH is a hash of the user's name. On a network file system, the hash includes the host name: the
 computers of a lab may share one account and its home folder, and must not use each other's codes. On the computer's own
-disk, the host name is left out, because a laptop may get a different one on each network.
+disk, the host name is left out, because a laptop may get a different one on each network. That doesn't happen on
+Windows, where the hash always includes it.
 """
 
 from __future__ import annotations
 
 import hashlib
 import socket
-import sys
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from coreto.store.files import is_on_own_disk as is_on_own_disk  # noqa: PLC0414 -- part of this module's interface
 from coreto.store.files import make_folder, write_whole
 from coreto.wire.name_codes import code_in
 
 FILE_CHARACTERS_MAX = 256
-_MOUNTS = Path("/proc/self/mounts")
-_NETWORK_FILE_SYSTEMS = ("nfs", "cifs", "smb", "afs", "ceph", "lustre", "9p", "virtiofs", "vboxsf", "fuse.")
 
 
 class _CodeFile(NamedTuple):
@@ -46,8 +45,9 @@ class SavedCodes:
         """Return a name's code in a cluster. Without `cluster`, return the one that was last used at this address."""
         return next((saved.code for path, saved in self._saved(user).items() if self._fits(path, saved, cluster)), "")
 
-    def keep(self, user: str, code: str, cluster: str = "") -> None:
-        """Store a code in place of all others for this name in this cluster. An empty code deletes them."""
+    def keep(self, user: str, code: str, cluster: str = "") -> str:
+        """Store a code in place of all others for this name in this cluster. An empty code deletes them. Return why
+        that failed, or an empty string."""
         main_file = self._folder / f"{self._hashes(user)[0]}.code"
         saved_files = self._saved(user)
         # A restored backup shares its codes with the original cluster, so a logout deletes every copy of the code.
@@ -57,7 +57,7 @@ class SavedCodes:
             for path, saved in saved_files.items()
             if (cluster and saved.cluster == cluster) or (saved.code == obsolete_code and not (code and saved.cluster))
         ]
-        with suppress(OSError):  # this prompt still has the code, and /protect shows it
+        try:
             if code:
                 make_folder(self._folder)
                 if main_file in saved_files and main_file not in obsolete_files:
@@ -67,6 +67,9 @@ class SavedCodes:
             for path in obsolete_files:
                 if not code or path != main_file:
                     path.unlink(missing_ok=True)
+        except OSError as error:
+            return error.strerror or str(error)
+        return ""
 
     def _fits(self, path: Path, saved: _CodeFile, cluster: str) -> bool:
         """Whether a file has a code for this cluster. If either id is unknown, only the address can tell."""
@@ -102,28 +105,3 @@ def _read(path: Path) -> _CodeFile:
         code, _newline, cluster = file.read(FILE_CHARACTERS_MAX).partition("\n")
         return _CodeFile(code_in(code), cluster.strip())
     return _CodeFile(code="", cluster="")
-
-
-def is_on_own_disk(folder: Path) -> bool:
-    """Whether a folder, which need not exist yet, is known to be on a disk of this computer."""
-    with suppress(OSError):
-        existing_folder = next(
-            ancestor for ancestor in (folder.resolve(), *folder.resolve().parents) if ancestor.exists()
-        )
-        if sys.platform == "darwin":
-            # macOS has no /proc, so compare with a folder that is always on the computer's own disk.
-            return existing_folder.stat().st_dev == Path("/private/var").stat().st_dev
-        # A line has the device, the mount point (with `\040` for a space) and the type of the file system.
-        mounts = [line.split()[1:3] for line in _MOUNTS.read_text("utf-8", "replace").splitlines()]
-        file_systems = {Path(mount_point.replace("\\040", " ")): file_system for mount_point, file_system in mounts}
-        file_system = next(
-            (
-                file_systems[ancestor]
-                for ancestor in (existing_folder, *existing_folder.parents)
-                if ancestor in file_systems
-            ),
-            "",
-        )
-        return file_system != "" and not file_system.startswith(_NETWORK_FILE_SYSTEMS)
-    # Windows has no list of mounts. Its codes are then saved by host name, which no network changes there.
-    return False

@@ -1,0 +1,128 @@
+"""The lease file, which shows who uses a folder even where each machine has its own locks, as with sshfs.
+
+The holder of a folder raises a counter in the file every second (see `launcher.data.folder_lease`). A newcomer that
+sees the counter stand still for long enough puts its own token into the file, and waits `SETTLE_SECONDS` more before it
+touches anything. The former holder may only have been asleep. So each database has a `Fence`, which lets a write begin,
+and be acknowledged, only if the file had the holder's token less than `CONFIRMED_SECONDS` ago. Everything that the
+former holder has acknowledged is therefore in the files when the newcomer opens them.
+
+The file has a fixed size and is overwritten in place: network file systems cache sizes and names, but reread the
+content of a file that is opened anew.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import math
+import re
+import socket
+import sys
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+from coreto.store.files import is_on_own_disk
+
+LEASE_SUFFIX = ".lease"
+LEASE_BYTES = 256
+CONFIRMED_SECONDS = 1.0
+SETTLE_SECONDS = 2 * CONFIRMED_SECONDS
+FREE = "free"
+"""The `locks` of a lease that was released."""
+OWN_DISK = "disk"
+"""The `locks` of a program that uses a disk of its own computer, where all programs share their locks."""
+UNKNOWN = "unknown"
+"""The `locks` of a program that can't tell with whom it shares them."""
+_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
+_FORMAT = 1
+_MACHINE_BYTES_MAX = 128
+_RECORD = re.compile(rb"coreto lease %d (\d{12}) (\w+) (\w+) ([^\n]*)\n" % _FORMAT)
+_LEASES_AROUND_A_DATABASE = ((0, "server.lock"), (0, "reference.lock"), (1, "lock"), (2, "lock"))
+"""The locks that may cover a database, nearest first, each with how many folders it is above the database's own."""
+
+
+class Lease(NamedTuple):
+    """The content of a lease file."""
+
+    beat: int
+    token: str
+    """A random word that each holder chooses."""
+    locks: str
+    """Identifies the programs with which the holder shares its file locks."""
+    machine: str
+    """The holder's host name, only for messages."""
+
+    def encode(self) -> bytes:
+        machine = self.machine.encode(errors="replace")[:_MACHINE_BYTES_MAX]
+        return (beat_prefix(self.beat) + f" {self.token} {self.locks} ".encode() + machine + b"\n").ljust(LEASE_BYTES)
+
+
+def beat_prefix(beat: int) -> bytes:
+    """Return the start of a lease file, up to the counter. A holder rewrites only this, so that a late beat can't undo
+    a newcomer's token."""
+    return f"coreto lease {_FORMAT} {beat:012d}".encode()
+
+
+def read_lease(path: Path) -> Lease | None:
+    """Return the lease in a file, or None if the file is missing or holds none."""
+    try:
+        with path.open("rb", buffering=0) as file:
+            match = _RECORD.match(file.read(LEASE_BYTES))
+    except OSError:
+        return None
+    if match is None:
+        return None
+    beat, token, locks, machine = (field.decode(errors="replace") for field in match.groups())
+    return Lease(int(beat), token, locks, machine)
+
+
+def lock_table(folder: Path) -> str:
+    """Return a word that two programs share only if each would see the other's lock in this folder, or else
+    `UNKNOWN`."""
+    is_windows_disk = sys.platform == "win32" and not str(folder.resolve()).startswith("\\\\")
+    if is_windows_disk or is_on_own_disk(folder):
+        return OWN_DISK
+    try:  # one mount, in one run of one kernel
+        mount = f"{_BOOT_ID.read_text('ascii')} {folder.stat().st_dev}"
+    except OSError:
+        return UNKNOWN
+    return hashlib.sha256(mount.encode()).hexdigest()[:16]
+
+
+class Fence:
+    """Notices that another program has taken over the folder of a database that is open."""
+
+    def __init__(self, database: Path, *, writes: bool) -> None:
+        self._path = database
+        self._token = ""
+        """The token of the lease under which the database was opened; empty if there was none."""
+        self._confirmed_at = (-math.inf, -math.inf)
+        self._rival: Lease | None = None
+        folders = database.absolute().parents
+        for height, lock_name in _LEASES_AROUND_A_DATABASE:
+            path = folders[min(height, len(folders) - 1)] / f"{lock_name}{LEASE_SUFFIX}"
+            if (lease := read_lease(path)) and lease.locks != FREE:
+                self._path, self._token = path, lease.token
+                # The holder is this process or its parent, unless we had lost the folder before we came to open this.
+                if writes and not _is_held_here(lease, path.parent):
+                    self._rival = lease
+                break
+
+    def rival(self) -> Lease | None:
+        """Return the lease of the program that has taken over, or None while the folder is still ours."""
+        if not self._token or self._rival:
+            return self._rival
+        # The monotonic clock may stand still while the computer sleeps, and the wall clock may be set back.
+        now = time.monotonic(), time.time()
+        if all(0 <= clock - then < CONFIRMED_SECONDS for clock, then in zip(now, self._confirmed_at, strict=True)):
+            return None
+        lease = read_lease(self._path)
+        if lease is not None and lease.token != self._token:
+            self._rival = lease
+        else:
+            self._confirmed_at = now
+        return self._rival
+
+
+def _is_held_here(lease: Lease, folder: Path) -> bool:
+    return lease.machine == socket.gethostname() if lease.locks == UNKNOWN else lease.locks == lock_table(folder)

@@ -1,0 +1,133 @@
+"""Two machines use one folder, and don't see each other's locks."""
+
+import shutil
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from coreto.launcher.data import folder_lease
+from coreto.launcher.data.folder import DataFolder
+from coreto.launcher.data.folder_lease import FolderLease
+from coreto.store import lease_file
+from coreto.store.database import StoreError, TakenOverError, open_database, transaction
+from coreto.store.lease_file import Lease, read_lease
+
+pytestmark = pytest.mark.processes
+
+RELEASED_LEASE = Path(__file__).parents[1] / "compatibility/files/lease-1"
+
+
+@pytest.fixture
+def become(monkeypatch):
+    """Returns a function that makes this process act as another machine. All waits are short."""
+
+    def become(machine):
+        monkeypatch.setattr("socket.gethostname", lambda: machine)
+        for module in (folder_lease, lease_file):
+            monkeypatch.setattr(module, "lock_table", lambda _folder: machine)
+
+    monkeypatch.setattr(folder_lease, "WATCH_SECONDS", 0.01)
+    monkeypatch.setattr(folder_lease, "SETTLE_SECONDS", 0.02)
+    monkeypatch.setattr(lease_file, "CONFIRMED_SECONDS", 0.01)
+    become("lab01")
+    return become
+
+
+@pytest.fixture
+def asleep(tmp_path, monkeypatch, become):
+    """The lease of a machine that has stopped beating, with a database open."""
+    monkeypatch.setattr(folder_lease, "BEAT_SECONDS", 3600)
+    monkeypatch.setattr(folder_lease, "SILENCE_SECONDS", 0.05)
+    lease = FolderLease(tmp_path / "server.lock.lease")
+    assert lease.take()
+    connection = open_database(tmp_path / "server.db", ["CREATE TABLE rows (text)"])
+    yield lease, connection
+    lease.release()
+    sqlite3.Connection.close(connection)
+
+
+def test_newcomer_is_refused_with_the_live_holders_name_and_changes_nothing(tmp_path, monkeypatch, become):
+    monkeypatch.setattr(folder_lease, "BEAT_SECONDS", 0.01)
+    holder = DataFolder(tmp_path)
+    assert holder.take()
+    holder.control.write_text('{"address": 1, "token": 2, "pid": 3}')
+    token = read_lease(tmp_path / "lock.lease").token
+    become("lab02")
+    monkeypatch.setattr("coreto.launcher.data.folder_lock.try_lock", lambda _file: True)
+    newcomer = DataFolder(tmp_path)
+    assert not newcomer.take()
+    assert newcomer.in_use_elsewhere() == "lab01"
+    assert holder.control.exists()
+    assert read_lease(tmp_path / "lock.lease").token == token
+    holder.release()
+    assert newcomer.take()
+    newcomer.release()
+
+
+def test_restart_after_a_crash_on_the_same_mount_does_not_wait(tmp_path, asleep, monkeypatch):
+    monkeypatch.setattr(folder_lease, "_sleep", lambda _seconds: pytest.fail("it waits"))
+    restarted = FolderLease(tmp_path / "server.lock.lease")
+    assert restarted.take()
+    restarted.release()
+
+
+@pytest.mark.parametrize("has_newcomer_left", [False, True])
+def test_holder_that_wakes_up_after_a_takeover_writes_nothing_more(tmp_path, asleep, become, has_newcomer_left):
+    _lease, connection = asleep
+    with transaction(connection):
+        connection.execute("INSERT INTO rows VALUES ('acknowledged')")
+    become("lab02")
+    newcomer = FolderLease(tmp_path / "server.lock.lease")
+    assert newcomer.take()
+    if has_newcomer_left:
+        newcomer.release()
+    become("lab01")
+    files = {file: file.read_bytes() for file in tmp_path.glob("server.db*")}
+    with pytest.raises(TakenOverError, match="lab02"), transaction(connection):
+        connection.execute("INSERT INTO rows VALUES ('late')")
+    connection.close()
+    assert {file: file.read_bytes() for file in tmp_path.glob("server.db*")} == files
+    if not has_newcomer_left:
+        with pytest.raises(StoreError, match="lab02"):  # nor does a role that it restarts
+            open_database(tmp_path / "other.db", [])
+        newcomer.release()
+
+
+def test_commit_during_which_the_folder_is_taken_over_is_not_acknowledged(tmp_path, asleep, become):
+    _lease, connection = asleep
+    newcomer = FolderLease(tmp_path / "server.lock.lease")
+
+    def stall(statement):
+        if statement == "COMMIT":
+            become("lab02")
+            newcomer.take()
+
+    connection.set_trace_callback(stall)
+    with pytest.raises(TakenOverError), transaction(connection):
+        connection.execute("INSERT INTO rows VALUES ('late')")
+    newcomer.release()
+
+
+def test_deleted_lease_file_does_not_stop_its_holder(tmp_path, asleep):
+    _lease, connection = asleep
+    (tmp_path / "server.lock.lease").unlink()
+    with transaction(connection):
+        connection.execute("INSERT INTO rows VALUES ('later')")
+    assert connection.execute("SELECT text FROM rows").fetchall() == [("later",)]
+
+
+def test_lease_of_format_1_is_read_and_written_unchanged(tmp_path):
+    lease = read_lease(Path(shutil.copy(RELEASED_LEASE, tmp_path)))
+    assert lease == Lease(7, "ab" * 16, "disk", "lab-01")
+    assert lease.encode() == RELEASED_LEASE.read_bytes()
+
+
+def test_file_that_a_viewer_has_open_gets_advice_to_close_that_program(tmp_path, monkeypatch):
+    monkeypatch.setattr("coreto.store.database.BUSY_SECONDS", 0.01)
+    open_database(tmp_path / "server.db", ["CREATE TABLE rows (text)"]).close()
+    with closing(sqlite3.connect(tmp_path / "server.db")) as viewer:
+        viewer.execute("SELECT * FROM rows").fetchall()
+        with pytest.raises(StoreError, match="open in another program"):
+            open_database(tmp_path / "server.db", [])
