@@ -1,5 +1,6 @@
 """Two servers with the same name, as on copied machines: the second one stops (replication.md M5)."""
 
+import shutil
 import signal
 
 import pytest
@@ -53,3 +54,19 @@ def test_new_server_with_a_paused_voters_name_exits_once_that_voter_resumes(tmp_
         with PlainClient(context, process_cluster.frontend, PATIENCE) as client:
             client.write("login", user="ana")
         assert process_cluster.roles[taken].process.poll() is None
+
+
+@not_on_windows("Windows does not let the files of a running server be copied")
+def test_copy_of_a_running_voter_is_refused_and_the_original_restarts_afterwards(tmp_path):
+    with ProcessCluster(tmp_path, servers=["a"]) as process_cluster:
+        wait_until(process_cluster.coordinator, "a coordinator", PATIENCE)
+        original = process_cluster.roles["a"]
+        suspend(original.process)
+        shutil.copytree(tmp_path / "a", tmp_path / "clone")
+        original.process.send_signal(signal.SIGCONT)
+        clone = process_cluster.start_server("a", "--lang", "en", place="clone")
+        assert clone.process.wait(PATIENCE) == 1
+        assert "a is already running on the machine 127.0.0.1" in clone.errors()
+        assert "is listening on" not in clone.errors()
+        original.close()
+        process_cluster.start_server("a", "--lang", "en").wait_said("was elected")

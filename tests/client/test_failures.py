@@ -237,7 +237,12 @@ def test_client_connects_only_to_eligible_listed_servers(context, monkeypatch, a
     """127.0.0.99 stands for another computer."""
     monkeypatch.setattr(lines_module, "is_here", lambda host: host == "127.0.0.1")
     config = ConnectionConfig(
-        free_address(), "", "either", "float", Directory(), (lambda: b"proof") if is_named else bytes
+        free_address(),
+        "",
+        "either",
+        "float",
+        Directory.of_servers({"s1": address}),
+        (lambda: b"proof") if is_named else bytes,
     )
     with closing(Connections(context, config, QUICK, Lamport())) as connections:
         connections.open(0.0)
@@ -246,6 +251,21 @@ def test_client_connects_only_to_eligible_listed_servers(context, monkeypatch, a
         before = len(connections.sockets)
         connections.update_endpoint(1.0, is_idle=True)
         assert (len(connections.sockets) > before) == is_entered
+
+
+@pytest.mark.parametrize(("host", "routing_id"), [("127.0.0.1", b"proof"), ("127.0.0.99", b"")])
+def test_teacher_of_separate_roles_fails_over_anywhere_but_shows_the_proof_only_here(
+    context, monkeypatch, host, routing_id
+):
+    monkeypatch.setattr(lines_module, "is_here", lambda host: host == "127.0.0.1")
+    config = ConnectionConfig(free_address(), "", "either", "float", Directory(), lambda: b"proof")
+    with closing(Connections(context, config, QUICK, Lamport())) as connections:
+        connections.open(0.0)
+        listed = {"cluster": "ours", "coordinator": "s1", "servers": {"s1": f"tcp://{host}:1"}}
+        connections.endpoint_choice.on_reply("broker", {"server": "s1", "entrances": listed}, 0.0)
+        connections.update_endpoint(1.0, is_idle=True)
+        _broker, _monitor, server, _server_monitor = connections.sockets
+        assert server.routing_id == routing_id
 
 
 def test_client_reclaims_its_user_name_from_another_device_and_retries_the_login(context, broker):

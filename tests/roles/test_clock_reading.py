@@ -16,6 +16,7 @@ class OneQuestion:
     peers = SimpleNamespace(read_disconnects=lambda _ready: ())
     publisher = SimpleNamespace(reaches_proxy=lambda _now: True, unnoticed_seconds=0.0)
     sockets = ("port",)
+    locations = dict
     turn_taker = SimpleNamespace(is_contended=False)
 
     def __init__(self) -> None:

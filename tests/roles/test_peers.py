@@ -55,7 +55,7 @@ def heard(peers, socket, count):
     """Run iterations until this many messages have arrived, and return them."""
     found: list[bytes] = []
     poller = zmq.Poller()
-    for each in (socket, *filter(None, (peer.monitor for peer in peers._peers.values()))):
+    for each in (socket, *peers._monitors.values()):
         poller.register(each, zmq.POLLIN)
     while len(found) < count:
         ready = {each for each, _ in poller.poll(WAIT_MS)}
@@ -93,7 +93,7 @@ def test_messages_arrive_in_order_if_the_connection_opens_between_them(peers, fa
     socket, address = far
     peers.connect("new", "s3", address)
     peers.send("new", b"0")
-    peers._peers["new"].monitor.poll(WAIT_MS)
+    peers._monitors[peers._peers["new"].link.socket].poll(WAIT_MS)
     has_message(peers._peers["new"].link.socket)
     peers.send("new", b"1")
     assert heard(peers, socket, 2) == [b"0", b"1"]
@@ -104,7 +104,7 @@ def test_queued_peer_messages_are_flushed_by_the_next_send_without_polling_socke
     socket, address = far
     peers.connect("new", "s3", address)
     peers.send("new", b"0")
-    assert peers._peers["new"].monitor.poll(WAIT_MS)
+    assert peers._monitors[peers._peers["new"].link.socket].poll(WAIT_MS)
     assert not has_message(peers._peers["new"].link.socket)
     peers.send("new", b"1")
     assert socket.poll(WAIT_MS)

@@ -12,6 +12,7 @@ from coreto.wire.broker_messages import (
     Answers,
     AnyBackendMessage,
     Echo,
+    Frontend,
     OtherCluster,
     Overdue,
     Ready,
@@ -46,6 +47,7 @@ EXAMPLES = [
     OtherCluster(),
     Echo(sent_at=1.5),
     Overdue(),
+    Frontend(port=7000),
 ]
 
 

@@ -441,7 +441,7 @@ RUNNING_COMMANDS = (
         DATA, JSON,
         value("--host", "HOST", types.host,
               N_("check the cluster on the given host, instead of the one that uses the data folder")),
-        BASE_PORT,
+        BASE_PORT, REFERENCE,
     )),
     Command("exec", N_("run one prompt command in a running cluster"),
         "operate.control:run_exec", (*_PROMPT_LINE, DATA, JSON)),

@@ -204,6 +204,8 @@ class NetworkChat(Client):
         # The reference has failed a moment ago: do not wait for it again.
         if time.monotonic() < self._skips_reference_until:
             return _as_rows(self.directory.ask_servers(self._context))
+        if "reference" in self.directory.absent_roles and not self.directory.servers:
+            self.directory.ask_seeds(self._context, [self._current_broker])  # the servers know where it is
         try:
             rows = self._request_server_list(REFERENCE_FIRST_MS if self.directory.servers else REFERENCE_MS)
         except UnreachableError:
@@ -360,6 +362,9 @@ class NetworkChat(Client):
         # The proxy of an external system is not probed with an extra connection.
         proxy = "" if external_answer else self._inbox.proxy_address
         result = checker.run(check, self._current_broker, reference, self._inbox.proxy_contact, proxy)
+        if directory.is_unlocated("reference") and result.observations.listed is None:
+            observations = msgspec.structs.replace(result.observations, is_reference_unlocated=True)
+            result = msgspec.structs.replace(result, observations=observations)
         if not external_answer:
             return result
         offset = external_answer.clock_offset(TIMESTAMP_KEY)

@@ -36,7 +36,7 @@ from coreto.client.errors import (
 from coreto.client.fetch_plan import SubscriptionState
 from coreto.client.name_codes import Codes, stored_name
 from coreto.client.paging import Ask, Pager
-from coreto.client.refusals import error_text_of, read_other_pages, read_page, refusal_of
+from coreto.client.refusals import error_text_of, read_other_pages, read_page, refusal_of, teacher_only
 from coreto.client.session_driver import SessionDriver
 from coreto.client.socket_guard import InUseError, SocketGuard
 from coreto.client.subscription import Subscription
@@ -583,6 +583,8 @@ class Client:
             raise self._no_reply_error(driver, is_write=is_write)
         if result.code == "unknown" and not error_text:
             raise TimedOutError(self._unreachable_text(), "unknown")
+        if data.get("rule") == "teacher_only" and self.is_command_line:
+            raise teacher_only(self._directory.address_of("broker", self.address), result.code)
         raise refusal_of(result.code, data, self._unreachable_text())
 
     def _no_reply_error(self, driver: SessionDriver, *, is_write: bool) -> ClientError:

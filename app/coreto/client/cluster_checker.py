@@ -27,6 +27,7 @@ from coreto.core.health.check import BROKER, REFERENCE, ClusterCheck, Memory, Qu
 from coreto.core.health.observations import Observations
 from coreto.net import cancellation
 from coreto.net.cancellation import CancelToken
+from coreto.net.host_names import GLANCE_SECONDS, numeric_address
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import is_network_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, receive_all, send
@@ -162,8 +163,9 @@ class ClusterChecker:
         if self._unanswered[question] and question in self._reused:
             self._close(question)
         if question not in self._sockets:
+            target = numeric_address(question.address, GLANCE_SECONDS)
             try:
-                socket = connected_socket(self._context, zmq.DEALER, question.address, queue_until_connected=True)
+                socket = connected_socket(self._context, zmq.DEALER, target, queue_until_connected=True)
             except AddressError:  # like a program that does not answer
                 return
             self._sockets[question] = socket

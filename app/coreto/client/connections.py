@@ -5,7 +5,7 @@ The *endpoint* is where requests go: "broker" or "server". The state machine `En
 a *token*, a first frame that comes back with the reply and so identifies it.
 
 The teacher's programs prove who they are with their ZeroMQ routing id. This *proof* is a secret, so such a client is
-careful about where it connects (`_may_connect_to`).
+careful about where it shows it (`_may_show_proof`).
 
 Addresses change. Replies carry a *server list*: the addresses of the servers, the broker and the proxy. Clients share
 what they learn through a `Directory`. The directory's list is authoritative; `endpoint_choice.server_list` is this
@@ -33,6 +33,7 @@ from coreto.core.client.endpoint_choice import Endpoint, EndpointChoice, Through
 from coreto.core.client.round_trips import RoundTrips
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
+from coreto.net.host_names import FOLLOW_SECONDS, GLANCE_SECONDS, has_name, numeric_address
 from coreto.net.own_address import host_of, is_here
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import is_network_address
@@ -109,6 +110,8 @@ class Connection:
     ) -> None:
         """Raise `AddressError` if the address cannot be used."""
         self.address = address
+        self.has_name = has_name(address)
+        self._target = numeric_address(address, GLANCE_SECONDS)
         self._pid = os.getpid()
         """The process that has opened the socket; see `close`."""
         self.ping_timeout_ms = ping_timeout_ms
@@ -116,7 +119,7 @@ class Connection:
         self.socket = connected_socket(
             context,
             socket_type,
-            address,
+            self._target,
             queue_until_connected=True,
             monitor_events=events,
             routing_id=routing_id,
@@ -127,6 +130,10 @@ class Connection:
         # forwarded port whose cluster is down accepts and closes every connection. With a full queue, ZeroMQ's only I/O
         # thread would block for ever.
         self.monitor.rcvhwm = 0
+
+    def has_moved(self) -> bool:
+        """Whether the host name in `address` has a new IP address, so that the connection must be replaced."""
+        return self.has_name and numeric_address(self.address) != self._target
 
     def events(self) -> list[int]:
         """Return the `zmq.EVENT_…` numbers that the monitor has reported since the previous call."""
@@ -210,6 +217,8 @@ class Connections:
         """The connection to the current endpoint."""
         self._reopen_at = inf
         """When to connect to the broker again; infinity unless that connection was lost."""
+        self._follow_names_at = inf
+        """When to check whether a connection's host name has a new address; infinity if none has a name."""
         self._last_checked: tuple[ServerList, Mapping[str, str]] | None = None
         """The server list and `directory.successor()` at the latest `_reconnect_if_broker_moved`. That runs again only
         when one of the two has changed."""
@@ -276,6 +285,8 @@ class Connections:
         may_replace_broker = is_idle or not choice.has_broker  # `has_broker`: it works, as far as we know
         if has_new_addresses and may_replace_broker:
             self._reconnect_if_broker_moved(now)
+        if now >= self._follow_names_at:
+            self._follow_names(now, is_idle=is_idle)
         if now >= self._reopen_at:
             self._open_broker(is_reopening=True)
         choice.tick(now, is_idle=is_idle)
@@ -298,7 +309,19 @@ class Connections:
             self._send(endpoint, token, service, data | extra_fields, now)
 
     def deadline(self) -> float:
-        return min(self.endpoint_choice.deadline(), self._reopen_at)
+        return min(self.endpoint_choice.deadline(), self._reopen_at, self._follow_names_at)
+
+    def _follow_names(self, now: float, *, is_idle: bool) -> None:
+        """Replace the connections whose host name has a new address, but not one that works and owes a reply."""
+        choice = self.endpoint_choice
+        named_connections = [pair for pair in self._connections.items() if pair[1].has_name]
+        self._follow_names_at = now + FOLLOW_SECONDS if named_connections else inf
+        for endpoint, connection in named_connections:
+            # Without a list of servers, nothing would ever tell us that a silent broker has failed.
+            is_working = endpoint == choice.current and (endpoint == "server" or choice.has_broker)
+            owes_reply = is_working and not is_idle and bool(choice.server_list.servers)
+            if connection.has_moved() and not owes_reply:
+                self._on_connection_lost(endpoint, now, is_reachable=True)
 
     def _share_server_list(self, now: float) -> None:
         """Give a new list of servers to the directory, or take the one that another client has put there."""
@@ -309,6 +332,7 @@ class Connections:
             directory.learn(choice.server_list, self._broker_address())
         previous_cluster = self._last_shared_list.cluster
         choice.server_list = directory.latest or choice.server_list
+        choice.learners = directory.last_learners
         self._last_shared_list = choice.server_list
         # The list has another cluster id than the previous one. An empty id means that we knew none.
         if previous_cluster not in ("", choice.server_list.cluster):
@@ -351,7 +375,7 @@ class Connections:
             # If both addresses are on this computer, keep the one that we were given. It may be 127.0.0.1, where the
             # servers name this computer's address in the network.
             stays_on_this_host = is_here(host_of(config.broker)) and is_here(host_of(roles["broker"]))
-            config.directory.moved_roles = {} if stays_on_this_host else roles
+            config.directory.moved_roles = {} if stays_on_this_host else roles | choice.server_list.locations
         connection = self._connections.get("broker")
         if connection and connection.address != self._broker_address():
             self._on_connection_lost("broker", now, is_reachable=True)  # reconnects at once, at the new address
@@ -363,19 +387,20 @@ class Connections:
     def _may_connect_to(self, address: str) -> bool:
         """Whether to connect to an address from a list of servers.
 
-        It must have the transport of the broker's address (`tcp` or `inproc`). If our routing id is a proof, the
-        address must also be on this computer or on the broker's: any other might steal the proof. The reference may be
-        anywhere, because it never gets the proof.
+        It must have the transport of the broker's address (`tcp` or `inproc`). The teacher of a `coreto up` has servers
+        of their own, and stays where the proof may be shown. With separate roles, there may be no such server, and the
+        teacher goes on as an ordinary client while the broker is down.
         """
         config = self._config
-        transport = address.partition(":")[0]
-        host = host_of(address)
-        if transport != config.broker.partition(":")[0]:
+        if address.partition(":")[0] != config.broker.partition(":")[0]:
             return False
-        sends_proof = config.proves_identity and address != config.reference
-        if not sends_proof or transport != "tcp":
-            return True
-        return host == host_of(config.broker) or is_here(host)
+        needs_proof = config.proves_identity and bool(config.directory.own_servers) and address != config.reference
+        return not needs_proof or self._may_show_proof(address)
+
+    def _may_show_proof(self, address: str) -> bool:
+        """Whether an address is on this computer or on the broker's. Any other might steal the proof."""
+        host = host_of(address)
+        return not address.startswith("tcp:") or host == host_of(self._config.broker) or is_here(host)
 
     def _send(self, endpoint: Endpoint, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
         if timer := self._timers.get(endpoint):
@@ -434,8 +459,10 @@ class Connections:
         if is_remote:  # for the `RoundTripTimer`, and for `is_broker_far_and_silent`
             events |= _CONNECTED | _HANDSHAKE | _RETRIED
         sends_proof = self._config.proves_identity and address != self._config.reference
-        routing_id = self._config.new_routing_id() if sends_proof else b""
+        routing_id = self._config.new_routing_id() if sends_proof and self._may_show_proof(address) else b""
         self._connections[endpoint] = Connection(self._context, zmq.DEALER, address, events, routing_id)
+        if has_name(address):
+            self._follow_names_at = min(self._follow_names_at, time.monotonic() + FOLLOW_SECONDS)
         if is_remote:
             self._timers[endpoint] = RoundTripTimer(self._round_trips, time.monotonic())
         self.on_opened(self._connections[endpoint])

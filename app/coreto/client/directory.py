@@ -7,6 +7,9 @@ share one directory.
 
 In a lab, another machine may *take over* the shared roles. A client learns their new addresses in one of two ways: from
 the servers' lists (`moved_roles`), or, on the machine that was replaced, from its own launcher (`successor`).
+
+Roles that were started separately may each be on another machine. If one is missing where the client first looked for
+it (`absent_roles`), the client uses the address in the servers' lists.
 """
 
 from __future__ import annotations
@@ -14,14 +17,15 @@ from __future__ import annotations
 import queue
 import socket
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence, Set
 from contextlib import suppress
 from functools import partial
 from typing import NamedTuple, Self
 
 from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each
 from coreto.core.client.round_trips import RoundTrips
-from coreto.net.own_address import host_of
+from coreto.net.host_names import look_up, numeric_address
+from coreto.net.own_address import host_of, is_loopback, port_of, with_host
 from coreto.net.security import is_network_address
 from coreto.net.sockets import Context
 from coreto.net.threads import ThreadGroup
@@ -44,11 +48,17 @@ class Directory:
 
     def __init__(self, latest: ServerList | None = None) -> None:
         self.latest = latest
+        self.last_learners: Mapping[str, str] = {}
+        """The learners in the latest list that named any."""
         self.moved_roles: Mapping[str, str] = {}
         """The new addresses of `broker`, `proxy`, `reference` and `journal` after a take-over; else empty."""
         self.successor: Callable[[], Mapping[str, str]] = dict  # by default, `dict()`: an empty mapping
         """Returns the same addresses if the take-over has replaced this very computer, and else an empty mapping. The
         clients of a replaced computer do not have the teacher's rights."""
+        self.absent_roles: Set[str] = frozenset()
+        """The roles whose original address was only a default, and at which nothing listened."""
+        self.has_broker_at_host = False
+        """Whether the broker listens on the machine of those default addresses."""
         self.own_servers: Mapping[str, str] = {}
         """The addresses given to `of_servers`, by name: usually the servers that run on this computer."""
         self.round_trips = RoundTrips()
@@ -68,7 +78,9 @@ class Directory:
         """Keep a list that a client has received. `broker`: the address at which that client enters."""
         previous = self.latest
         self.latest = server_list
+        self.last_learners = server_list.learners or self.last_learners
         if previous and _is_of_other_cluster(server_list, previous):
+            self.last_learners = server_list.learners
             self.on_other_cluster(
                 _(
                     "A different cluster, such as a restored copy, is now running at {address}. New messages go only "
@@ -84,7 +96,36 @@ class Directory:
     def address_of(self, role: str, original_address: str) -> str:
         """Return where a role is now. `original_address`: where it was when this process started."""
         new_addresses = self.successor() or self.moved_roles
-        return new_addresses.get(role, original_address)
+        if role in new_addresses:
+            return new_addresses[role]
+        if role not in self.absent_roles:
+            return original_address
+        listed_address = self._listed_address(role)
+        listed_host = host_of(listed_address)
+        if port_of(listed_address) is None or not look_up(listed_host):  # such as a name that only containers know
+            return original_address
+        # If the role is on the machine that we reach already, keep our way there: it may be a tunnel or loopback.
+        is_with_broker = self.has_broker_at_host and listed_host == host_of(self._listed_address("broker"))
+        if is_with_broker or (is_loopback(listed_host) and not is_loopback(host_of(original_address))):
+            return with_host(listed_address, host_of(original_address))
+        return listed_address
+
+    def _listed_address(self, role: str) -> str:
+        """Return where the servers say that a role is, or an empty string."""
+        server_list = self.latest
+        if server_list is None:
+            return ""
+        return server_list.locations.get(role) or server_list.roles.get(role, "")
+
+    def is_unlocated(self, role: str) -> bool:
+        """Whether nobody has told us where a role should be, so that its silence says nothing about it."""
+        has_older_servers = self.latest is not None and self.latest.has_launcher is None
+        return role in self.absent_roles and has_older_servers and not self._listed_address(role)
+
+    @property
+    def has_separate_roles(self) -> bool:
+        """Whether the servers say that their cluster has no `coreto up`."""
+        return self.latest is not None and self.latest.has_launcher is False
 
     @property
     def servers(self) -> dict[str, str]:
@@ -93,14 +134,18 @@ class Directory:
             return {}
         return self.latest.servers | self.latest.learners
 
+    def ask_seeds(self, context: Context, seeds: Sequence[str]) -> None:
+        """Get a list of servers from the servers or the broker at these addresses."""
+        for reply in self._ask_status(context, seeds):
+            self._store_server_list(reply)
+
     def ask_servers(self, context: Context, seeds: Sequence[str] = ()) -> list[ListedServer]:
         """Return the servers that answer, in order of rank, without the help of the reference.
 
         `seeds`: further addresses at which a server or a broker of the cluster may listen.
         """
         # The seeds only supply lists of servers. One that is a server is asked again below, at its listed address.
-        for reply in self._ask_status(context, seeds):
-            self._store_server_list(reply)
+        self.ask_seeds(context, seeds)
         asked_addresses: set[str] = set()
         live_servers: dict[str, ListedServer] = {}
         # Each reply may name servers that we did not know. Those are asked in the next round.
@@ -140,6 +185,7 @@ class Directory:
         if self.latest and _is_of_other_cluster(server_list, self.latest):
             return False
         self.latest = server_list
+        self.last_learners = server_list.learners or self.last_learners
         return True
 
     def _ask_status(self, context: Context, addresses: Sequence[str]) -> list[ServerAnswer]:
@@ -170,20 +216,30 @@ def log_warning(text: str) -> None:
 
 
 def listening(
-    addresses: Sequence[str], timeout_ms: int = SERVER_TIMEOUT_MS, *, allow_slow_network: bool = False
+    addresses: Sequence[str],
+    timeout_ms: int = SERVER_TIMEOUT_MS,
+    *,
+    allow_slow_network: bool = False,
+    stragglers_ms: int = 0,
 ) -> list[str]:
     """Return the addresses that accept a plain TCP connection. ZeroMQ would hide a refusal, and keep trying.
 
     With `allow_slow_network`, wait up to `SILENT_SECONDS` for the first address to accept or refuse, and only from then
     on `timeout_ms` for the others. So on a slow network, where all answers are late, the computers do not count as
     dead, and on a fast one a dead computer costs only `timeout_ms`, provided that another one answers.
+
+    With `stragglers_ms`, wait only that long after the first address has accepted or refused.
     """
-    return list(_time_connections(addresses, timeout_ms, allow_slow_network=allow_slow_network))
+    return list(
+        _time_connections(addresses, timeout_ms, allow_slow_network=allow_slow_network, stragglers_ms=stragglers_ms)
+    )
 
 
-def _time_connections(addresses: Sequence[str], timeout_ms: int, *, allow_slow_network: bool) -> dict[str, float]:
+def _time_connections(
+    addresses: Sequence[str], timeout_ms: int, *, allow_slow_network: bool, stragglers_ms: int = 0
+) -> dict[str, float]:
     """Connect to all addresses at once, each in a thread. Return the seconds that each one took to accept, and leave
-    out those that did not. For `allow_slow_network`, see `listening`."""
+    out those that did not. For the options, see `listening`."""
     timeout = timeout_ms / 1000
     # `probe_timeout` limits each thread's connection, and `first_timeout` our wait for the first result.
     probe_timeout = timeout + SILENT_SECONDS if allow_slow_network else timeout
@@ -200,10 +256,11 @@ def _time_connections(addresses: Sequence[str], timeout_ms: int, *, allow_slow_n
             if result.seconds is not None:
                 connect_times[result.address] = result.seconds
             is_first_result = count == 0
-            if allow_slow_network and is_first_result:  # the others get the usual time from here on
+            if stragglers_ms and is_first_result:
+                deadline = time.monotonic() + stragglers_ms / 1000
+            elif allow_slow_network and is_first_result:  # the others get the usual time from here on
                 deadline = time.monotonic() + timeout
-    # Do not wait for the remaining threads. They end within `probe_timeout`, unless they are looking up a host name,
-    # which cannot be cancelled.
+    # Do not wait for the remaining threads. They end within twice `probe_timeout`, for a lookup and a connection.
     probes.close(0)
     return {address: connect_times[address] for address in addresses if address in connect_times}
 
@@ -219,8 +276,10 @@ def _probe(address: str, timeout: float, results: queue.Queue[_ProbeResult]) -> 
     started_at = time.monotonic()
     try:
         if address.startswith("tcp:"):
-            port = int(address.rpartition(":")[2])
-            socket.create_connection((host_of(address), port), timeout).close()
+            target = numeric_address(address, timeout)
+            started_at = time.monotonic()  # the lookup says nothing about the network's speed
+            port = int(target.rpartition(":")[2])
+            socket.create_connection((host_of(target), port), timeout).close()
     except (OSError, ValueError, OverflowError):
         results.put(_ProbeResult(address, None))
     else:

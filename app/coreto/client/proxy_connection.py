@@ -138,7 +138,7 @@ class ProxyConnection:
 
     def _can_keep_connection(self, address: str) -> bool:
         """Whether the connection can be kept. The timeout of an open socket cannot be changed."""
-        if self._connection is None or self._connection.address != address:
+        if self._connection is None or self._connection.address != address or self._connection.has_moved():
             return False
         needed_ms = self._ping_timeout_ms(address)
         return needed_ms <= self._connection.ping_timeout_ms <= PING_SLACK * needed_ms

@@ -15,6 +15,8 @@ from typing import Any
 
 from coreto.client.errors import ProtocolError, RefusedError
 from coreto.core.client.inbox import Fetch
+from coreto.net.own_address import host_of
+from coreto.net.security import is_network_address
 from coreto.texts import SENTENCES, _
 from coreto.wire.codec import UndecodableError
 from coreto.wire.publication import HistoryPage, read_history_page
@@ -42,6 +44,20 @@ def refusal_of(code: str, data: Mapping[str, Any], fallback: str = "") -> Refuse
     fields = data.get("fields")
     if isinstance(fields, dict):
         refusal.name = str(fields.get("name", ""))
+    return refusal
+
+
+def teacher_only(broker: str, code: str = "refused") -> RefusedError:
+    """Return the refusal of a command that only the teacher may give. It names the machine of the `broker` address."""
+    if is_network_address(broker):
+        text = _(
+            "Only the teacher can do this: the account that runs the broker, from a terminal on {host}.",
+            host=host_of(broker),
+        )
+    else:
+        text = _("Only the teacher can do this: the account that runs the broker, from a terminal on this machine.")
+    refusal = RefusedError(text, code, "teacher_only")
+    refusal.name = host_of(broker)
     return refusal
 
 
@@ -99,6 +115,8 @@ def conflict_of(status: Mapping[str, Any]) -> str:
 
 def translated_refusal(error: RefusedError, name: str) -> RefusedError:
     """Return the refusal in the user's language, if possible. `name` is the user or channel that it is about."""
+    if error.rule == "teacher_only" and error.name:  # it is translated, and names the teacher's machine
+        return error
     template = SENTENCES.get(error.rule) or SENTENCES.get(error.code, "")
     placeholders = {field for _text, field, _spec, _conversion in Formatter().parse(template) if field}
     known_placeholders = {"name"} if name else set()  # the error does not carry the values of any others

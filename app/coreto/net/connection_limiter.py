@@ -27,7 +27,7 @@ import socket as system
 import struct
 import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 import zmq
 
@@ -69,6 +69,8 @@ _BYTES_RECEIVED = struct.Struct("=Q")
 _BYTES_RECEIVED_OFFSET = 128
 """Offset of `tcpi_bytes_received` in `struct tcp_info` of Linux."""
 
+_KEY_FAILURES = (zmq.PROTOCOL_ERROR_ZMTP_CRYPTOGRAPHIC, zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH)
+
 _monitor_numbers = itertools.count(1)
 """Makes the addresses of the monitors unique."""
 
@@ -90,8 +92,12 @@ class ConnectionLimiter:
         """Messages read from the socket since the last measurement. The owner of the socket counts them."""
         self.is_short_of_files = False
         """Whether a connection was refused because this process has too many open files."""
+        self.on_other_key: Callable[[str], None] = lambda host: None
+        """Called with the host of a connection whose key, or lack of one, doesn't match the socket's."""
+        self._has_key_failure = False
+        """Whether the previous event was such a mismatch. It names no connection, but that one is closed next."""
         address = f"inproc://limiter/{next(_monitor_numbers)}"
-        watched.monitor(address, zmq.EVENT_ACCEPTED | zmq.EVENT_DISCONNECTED)
+        watched.monitor(address, zmq.EVENT_ACCEPTED | zmq.EVENT_DISCONNECTED | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL)
         self.monitor = context.socket(zmq.PAIR)
         """Receives the events of the watched socket. Call `read_events` when it is readable."""
         # Without a limit: a full queue would block the thread that serves all sockets of this process.
@@ -118,8 +124,14 @@ class ConnectionLimiter:
         any_closed = False
         for frames in receive_all(self.monitor, DRAIN_EVENTS):
             event, descriptor = _MONITOR_EVENT.unpack(frames[0])
+            if event == zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL:
+                self._has_key_failure = descriptor in _KEY_FAILURES  # here the value is the kind of failure
+                continue
             self._closing_descriptors.discard(descriptor)
             if event != zmq.EVENT_ACCEPTED:  # the connection has closed
+                if self._has_key_failure and (host := self.limits.host_of(descriptor)):
+                    self.on_other_key(host)
+                self._has_key_failure = False
                 self.limits.remove(descriptor)
                 self._attentive_until.pop(descriptor, None)
                 any_closed = True

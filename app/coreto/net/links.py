@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable
 
 from coreto.faults.links import FaultTable
+from coreto.net.host_names import has_name, numeric_address
 from coreto.net.lane import Lane
 from coreto.net.own_address import with_host
 from coreto.net.sockets import Frames, Socket, receive_all, send
@@ -89,25 +90,38 @@ class OutgoingLink(Link):
         on_sent: Callable[[Socket], None] = lambda socket: None,
     ) -> None:
         """`open_socket` returns a new socket that is connected to the given address, with its subscriptions."""
-        super().__init__(open_socket(address), faults, role, peer, receive, on_sent)
-        self._address = address
+        self.address = address
+        self._target = numeric_address(address)
+        """Where the socket connects to: `address`, with an IP address in place of a host name."""
+        super().__init__(open_socket(self._target), faults, role, peer, receive, on_sent)
         self._open_socket = open_socket
         self._close_socket = close_socket
 
     def move(self, host: str) -> None:
         """Connect to the same port on another computer."""
-        address = with_host(self._address, host)
-        if address != self._address:
+        address = with_host(self.address, host)
+        if address != self.address:
             self._replace_socket(address)
+
+    def follow_name(self) -> None:
+        """Reconnect if the peer's host name has a new IP address."""
+        if has_name(self.address) and numeric_address(self.address) != self._target:
+            self.renew()
+
+    def renew(self) -> None:
+        """Connect a new socket to the same address."""
+        self._replace_socket(self.address)
 
     def reconnect(self) -> None:
         """Connect to a restarted peer. Over TCP, ZeroMQ does that by itself."""
-        if self._address.startswith("inproc:"):
-            self._replace_socket(self._address)
+        if self.address.startswith("inproc:"):
+            self.renew()
 
     def _replace_socket(self, address: str) -> None:
         """Connect a new socket to `address`. The unread messages of the old socket are lost."""
         old_socket = self.socket
-        self.socket = self._open_socket(address)
-        self._address = address
+        target = numeric_address(address)
+        self.socket = self._open_socket(target)
+        self.address = address
+        self._target = target
         self._close_socket(old_socket)

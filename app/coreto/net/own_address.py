@@ -9,6 +9,7 @@ import errno
 import ipaddress
 import socket
 
+from coreto.net.host_names import LOOKUP_SECONDS, look_up
 from coreto.net.interfaces import Interface, list_interfaces
 
 EVERY_INTERFACE = ("*", "0.0.0.0")
@@ -27,6 +28,12 @@ _DISCARD_PORT = 9
 def host_of(address: str) -> str:
     """Return the host in `tcp://HOST:PORT`. Return any other string unchanged."""
     return address.partition("://")[2].rpartition(":")[0] or address
+
+
+def port_of(address: str) -> int | None:
+    """Return the port in `tcp://HOST:PORT`, or None for any other string."""
+    port = address.rpartition(":")[2]
+    return int(port) if address.startswith("tcp://") and port.isdecimal() else None
 
 
 def with_host(address: str, host: str) -> str:
@@ -77,10 +84,7 @@ def is_loopback(host: str) -> bool:
 
 def is_known(host: str) -> bool:
     """Whether a host is an address, or a name that this computer can resolve."""
-    try:
-        return bool(socket.getaddrinfo(host, None))
-    except (OSError, UnicodeError):
-        return False
+    return bool(look_up(host, LOOKUP_SECONDS))
 
 
 def own_host(towards: str) -> str:
@@ -88,12 +92,21 @@ def own_host(towards: str) -> str:
 
     If there is no route, return another address of this computer, or the computer's name.
     """
+    # Of a name, only a known address is used: the caller may be a thread that must not wait.
+    destination = look_up(towards) or INTERNET
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:
-            probe.connect((towards, _DISCARD_PORT))
+            probe.connect((destination, _DISCARD_PORT))
         except OSError:  # no route to the internet
             return next(iter(own_addresses()), socket.gethostname())
         return str(probe.getsockname()[0])
+
+
+def reachable_host(towards: str) -> str:
+    """Like `own_host`, but an address for other computers, even if `towards` is this one. For example, Debian maps a
+    computer's own name to 127.0.1.1."""
+    host = own_host(towards)
+    return room_host() if is_loopback(host) else host
 
 
 def room_host(preferred: str = "") -> str:

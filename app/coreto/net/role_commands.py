@@ -43,6 +43,12 @@ class RoleRestarted(ControlRequest, frozen=True, tag="back"):
     name: str
 
 
+class Reconnect(ControlRequest, frozen=True, tag="reconnect"):
+    """Replace the sockets that connect to the role `name`."""
+
+    name: str
+
+
 class HostChanged(ControlRequest, frozen=True, tag="moved"):
     """Sent when the address of this computer has changed from `former` to `host`."""
 
@@ -99,6 +105,7 @@ AnyCommand = (
     PutFaults
     | RoleStopped
     | RoleRestarted
+    | Reconnect
     | HostChanged
     | FirstMachine
     | Follow

@@ -23,6 +23,7 @@ from collections.abc import Callable, Sequence
 import zmq
 
 from coreto.net import cancellation
+from coreto.net.host_names import LOOKUP_SECONDS, numeric_address
 from coreto.net.open_file_limit import raise_files_limit
 from coreto.net.own_address import host_of
 from coreto.net.security import NEEDS_KEY, ClusterKey, is_network_address, is_network_trusted, present_key, require_key
@@ -30,6 +31,7 @@ from coreto.net.tcp_ports import BUSY_ERRORS, has_overlapping_listener
 from coreto.net.threads import STOP_SECONDS, ThreadGroup
 from coreto.net.zmtp_heartbeats import enable_heartbeats
 from coreto.texts import N_, ExplainedError, _
+from coreto.texts.flag_advice import usable_advice
 from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAME_BYTES_PEER
 
 QUEUE_MESSAGES = 1000
@@ -112,7 +114,8 @@ class AddressError(ExplainedError):
         self._fields = fields
 
     def __str__(self) -> str:
-        return _(self._message, flag=self.flag, **self._fields)
+        # `coreto up` has no flags for the addresses of single roles.
+        return _(self._message, flag=usable_advice(self.flag, "--base-port"), **self._fields)
 
 
 def make_context() -> Context:
@@ -211,6 +214,9 @@ def connected_socket(
 ) -> Socket:
     """Return a socket connected to one address.
 
+    A host name is looked up once, which may take seconds. So the owner of a long-lived socket passes a numeric address,
+    and follows the name itself (see `host_names`).
+
     `queue_until_connected`: keep messages while there is no connection, instead of dropping them.
     `monitor_events`: the events for its monitor socket (`get_monitor_socket`).
     `key`: the cluster's key, if the address requires it.
@@ -219,6 +225,7 @@ def connected_socket(
     other end must know ZMTP 3.1, and the incoming queue has no limit then (see `net.zmtp_heartbeats`).
     `teacher`: a second key, which only the user who runs the cluster has, to present it in place of the cluster's.
     """
+    target = numeric_address(address, LOOKUP_SECONDS)
     socket = context.socket(kind)
     _set_limits(socket, from_clients=False)
     if routing_id:
@@ -239,7 +246,7 @@ def connected_socket(
         enable_heartbeats(socket, CABLE_PING_MS, ping_timeout_ms)
     monitor = socket.get_monitor_socket(monitor_events) if monitor_events else None
     try:
-        socket.connect(address)
+        socket.connect(target)
     except zmq.ZMQError as error:
         if monitor is not None:
             socket.disable_monitor()

@@ -27,8 +27,10 @@ In `open`, a subclass registers each socket with the services that it needs:
 from __future__ import annotations
 
 import itertools
+import math
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -42,7 +44,9 @@ from coreto.net import seeded_delays
 from coreto.net.cancellation import CancelToken, wait_for_event
 from coreto.net.client_hosts import ClientHosts
 from coreto.net.connection_limiter import ConnectionLimiter, default_limits, has_open_address
+from coreto.net.contacts import NO_CONTACTS, Contacts
 from coreto.net.crash_log import log_crash
+from coreto.net.host_names import FOLLOW_SECONDS, has_name
 from coreto.net.links import Link, OutgoingLink
 from coreto.net.role_commands import Mark, decode_command
 from coreto.net.selector import Selector
@@ -62,6 +66,11 @@ COMMANDS_MAX = 100_000
 """Maximum commands that wait for one thread."""
 IDLE_SECONDS = 1.0
 """Maximum time between two calls of `turn`."""
+CONTACTS_SECONDS = 0.5
+"""Minimum time between two updates of `Worker.contacts`."""
+REFUSED_HOSTS_MAX = 64
+FIRST_LOOKUP_SECONDS = 0.02
+"""A new link to a host name is first checked after this time, in which a healthy name server answers."""
 
 _worker_numbers = itertools.count(1)
 """Makes the control addresses unique."""
@@ -93,6 +102,8 @@ class Worker:
         """How often the thread had to pause, because its turns achieved nothing (see `SpinGuard`)."""
         self._owned_sockets: list[Socket] = []
         self._links: list[Link] = []
+        self._follow_names_at = math.inf
+        """When to check whether the links' host names have new addresses; infinity if no link has a name."""
         self._limiters: dict[Socket, ConnectionLimiter] = {}
         self._sockets_with_disconnect: set[Socket] = set()
         """Sockets with a connection that has closed since the previous call of `turn`."""
@@ -119,6 +130,11 @@ class Worker:
         start."""
         self.heartbeats = HeartbeatWindow(always=True)
         """When the recorded messages include the heartbeats. Set this before the start."""
+        self.contacts = NO_CONTACTS
+        """The result of `list_contacts`, for other threads. It is kept up to date after `watch_contacts`."""
+        self._contacts_due_at = math.inf
+        self.refused_hosts: deque[str] = deque(maxlen=REFUSED_HOSTS_MAX)
+        """The latest machines that were refused because of their key."""
         self.on_abort: Callable[[], None] = lambda: None
         """Called in the thread when it is killed."""
         self.on_files_scarce: Callable[[], None] = lambda: None
@@ -200,6 +216,9 @@ class Worker:
                 self._control = None
         return not self._thread.is_alive()
 
+    def watch_contacts(self) -> None:
+        self._contacts_due_at = 0.0
+
     def is_alive(self) -> bool:
         return self._thread.is_alive()
 
@@ -216,6 +235,10 @@ class Worker:
 
     def close(self) -> None:
         """Release everything but the sockets."""
+
+    def list_contacts(self, now: float) -> Contacts:
+        """Return the state of the connections to other roles."""
+        return NO_CONTACTS
 
     def deadline(self, now: float) -> float:
         """Return the time at which `turn` must be called even if no message has arrived."""
@@ -274,6 +297,7 @@ class Worker:
             return None
         limits = default_limits(addresses, int(socket.maxmsgsize))
         limiter = ConnectionLimiter(self._context, socket, limits, is_open=has_open_address(addresses))
+        limiter.on_other_key = self.refused_hosts.append
         self._limiters[socket] = limiter
         # The limiter's `monitor` is a socket on which ZeroMQ reports new and closed connections.
         self._selector.add(limiter.monitor, reports_sends=True)
@@ -297,12 +321,22 @@ class Worker:
         self._links.append(link)
         return link
 
-    def connect(self, peer: str, address: str, open_socket: Callable[[str], Socket]) -> OutgoingLink:
+    def connect(
+        self,
+        peer: str,
+        address: str,
+        open_socket: Callable[[str], Socket],
+        close_socket: Callable[[Socket], None] | None = None,
+    ) -> OutgoingLink:
         """Create a link to the role at an address. `open_socket` must connect a new socket to the given address, and
-        register it with `listen` or `close_on_stop`."""
+        register it with `listen` or `close_on_stop`. `close_socket` closes one that was replaced; the default is
+        `drop`."""
         on_sent = self._selector.mark_used
-        link = OutgoingLink(address, open_socket, self.drop, self.faults, self.name, peer, self.receive, on_sent)
+        close_socket = close_socket or self.drop
+        link = OutgoingLink(address, open_socket, close_socket, self.faults, self.name, peer, self.receive, on_sent)
         self._links.append(link)
+        if has_name(address):
+            self._follow_names_at = min(self._follow_names_at, time.monotonic() + FIRST_LOOKUP_SECONDS)
         return link
 
     def unlink(self, link: Link) -> None:
@@ -385,6 +419,11 @@ class Worker:
             self._read_connection_events(ready)
             self.turn(ready, now)
             self._measure_connections(now)
+            if now >= self._contacts_due_at:
+                self._contacts_due_at = now + CONTACTS_SECONDS
+                self.contacts = self.list_contacts(now)
+            if now >= self._follow_names_at:
+                self._follow_names(now)
             if self.faults.was_used:  # only after an injected fault can a link hold delayed messages
                 for link in self._links:
                     link.send_due(now)
@@ -395,7 +434,7 @@ class Worker:
         """Wait for a message, or until the earliest timer: that of the subclass, of a limiter, or of a delayed message.
         Return the sockets that have a message."""
         now = time.monotonic()
-        deadline = min(self.deadline(now), now + IDLE_SECONDS)
+        deadline = min(self.deadline(now), now + IDLE_SECONDS, self._follow_names_at)
         for limiter in self._limiters.values():
             if limiter.next_measurement_at < deadline:
                 deadline = limiter.next_measurement_at
@@ -408,6 +447,12 @@ class Worker:
             self.turn_taker.end()
             self._stopping.wait(pause)
         return self._selector.wait(max(deadline - now - pause, 0.0))
+
+    def _follow_names(self, now: float) -> None:
+        named_links = [link for link in self._links if isinstance(link, OutgoingLink) and has_name(link.address)]
+        self._follow_names_at = now + FOLLOW_SECONDS if named_links else math.inf
+        for link in named_links:
+            link.follow_name()
 
     def _read_connection_events(self, ready: set[Socket]) -> None:
         self._sockets_with_disconnect.clear()

@@ -157,8 +157,8 @@ class Memory(Protocol):
         """Return the stored code of a protected name in a cluster, or an empty string. Without the cluster's id,
         return the code that was last used at this address."""
 
-    def keep_code(self, user: str, code: str, cluster: str = "") -> None:
-        """Store the code of a name. An empty string deletes it."""
+    def keep_code(self, user: str, code: str, cluster: str = "") -> str | None:
+        """Store the code of a name. An empty string deletes it. If that fails, return the reason."""
 
 
 class ConversationStore(Protocol):

@@ -46,6 +46,7 @@ def run_prompt(
     as_data: bool = False,
     control: ControlClient | None = None,
     remote_journal: RemoteJournalClient | None = None,
+    publisher: Callable[[], str] | None = None,
     is_host: bool = False,
     on_close: Callable[[str], None] = lambda _user: None,
 ) -> int:
@@ -59,7 +60,7 @@ def run_prompt(
     `on_close` receives the user who is logged in at the end, or an empty string.
 
     `script` is read in place of `stdin`. `history_file` keeps the typed lines; the file `plain` beside it exists if the
-    user has chosen line mode. For `memory`, `control` and `remote_journal`, see `ChatSession`.
+    user has chosen line mode. For `memory`, `control`, `remote_journal` and `publisher`, see `ChatSession`.
     """
     is_person = script is None and stdin.isatty() and stdout.isatty()
     is_plain = is_plain or as_data or os.environ.get("TERM", "").lower() in DUMB_TERMINALS
@@ -73,6 +74,7 @@ def run_prompt(
         session.is_host = is_host
         session.plain_file = plain_file
         session.remote_journal = remote_journal
+        session.publisher = publisher
         if is_person and not as_data:
             _prepare_for_person(session, memory, channel or "")
             channel = None  # no /join is needed: the login opens `session.start_channel`

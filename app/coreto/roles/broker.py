@@ -20,24 +20,29 @@ import zmq
 from coreto.core.broker.dispatch import Dispatch
 from coreto.core.effects import Effect, Probe, ReplyTo, Report, SendServer
 from coreto.journal.traffic_events import CLIENTS
+from coreto.net.contacts import Contacts
+from coreto.net.own_address import port_of
 from coreto.net.owner_secret import BROKER, OwnerSecret
 from coreto.net.request_frames import UnframedError, split
 from coreto.net.role_commands import AnyCommand, RecordMessages
-from coreto.net.security import ClusterKey
+from coreto.net.security import ClusterKey, is_network_trusted
 from coreto.net.sockets import Socket, bound_socket, inner_socket
 from coreto.recording.traffic import BrokerTraffic
 from coreto.roles.request_sources import Sources
 from coreto.roles.role import DRAIN_MAX, MachineClock, Role, Shared
 from coreto.wire.broker_messages import (
+    BACKEND_PORT_STEP,
     PROBE,
     Answers,
     BackendMessage,
+    Frontend,
     Ready,
     SessionRegistered,
     read_backend,
     write_backend,
 )
 from coreto.wire.limits import FRAMES_PER_MESSAGE
+from coreto.wire.names import printable
 
 if TYPE_CHECKING:
     from coreto.roles.external_servers import ExternalServers
@@ -76,6 +81,7 @@ class BrokerRole(Role):
         self._backends = backends
         self._external_backends = external_backends
         self._cluster = cluster
+        self._unusual_port = _unusual_port(frontends, backends)
 
     def open(self) -> None:
         clock = MachineClock()
@@ -139,6 +145,9 @@ class BrokerRole(Role):
         deadline = self._dispatch.deadline()
         return min(deadline, self._external_servers.deadline(now)) if self._external_servers else deadline
 
+    def list_contacts(self, now: float) -> Contacts:
+        return Contacts({}, dict.fromkeys(map(printable, self._dispatch.connected_servers().values()), ""))
+
     def on_command(self, command: AnyCommand) -> None:
         if isinstance(command, RecordMessages) and self._traffic is None:
             self._recorder.detailed = True
@@ -171,6 +180,8 @@ class BrokerRole(Role):
             case Ready():
                 if self._belongs_to_another_user(message):
                     return  # ignored, and not in the journal
+                if self._unusual_port and routing_id not in self._dispatch.connected_servers():
+                    self.send(self._backend, (routing_id, write_backend(Frontend(port=self._unusual_port))))
                 self._dispatch.on_ready(routing_id, message, now)
             case SessionRegistered():
                 self._dispatch.on_session_registered(routing_id, message, now)
@@ -179,7 +190,7 @@ class BrokerRole(Role):
 
     def _belongs_to_another_user(self, ready: Ready) -> bool:
         """Without a key any user of this computer can connect, so a server must prove that it knows our secret."""
-        if self._owner is None or self._key:
+        if self._owner is None or self._key or is_network_trusted():
             return False
         return not self._owner.is_valid_peer_id(ready.proof, [BROKER])
 
@@ -210,3 +221,11 @@ class BrokerRole(Role):
         if not self.send(self._backend, (routing_id, PROBE)):
             self._dispatch.on_broken(routing_id, now)
             self._perform(self._dispatch.flush(now), now)
+
+
+def _unusual_port(frontends: Sequence[str], backends: Sequence[str]) -> int | None:
+    """Return the port for clients if servers can't derive it from the port that they connect to."""
+    frontend_ports = [port for address in frontends if (port := port_of(address))]
+    backend_ports = [port for address in backends if (port := port_of(address))]
+    is_usual = all(port - BACKEND_PORT_STEP in frontend_ports for port in backend_ports)
+    return frontend_ports[0] if frontend_ports and not is_usual else None

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 import msgspec
 import zmq
 
+from coreto.net.host_names import numeric_address
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import ClusterKey, inner_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, send
@@ -64,7 +65,7 @@ class ExternalPeers:
 
     def _connect(self, address: str) -> _Connection | None:
         try:
-            inner = inner_address(address, self._key)
+            inner = numeric_address(inner_address(address, self._key))
             dealer = connected_socket(self._context, zmq.DEALER, inner, queue_until_connected=True, key=self._key)
         except (AddressError, ValueError):
             return None

@@ -16,7 +16,8 @@ from collections.abc import Callable, Collection, Iterator
 import msgspec
 import zmq
 
-from coreto.net.links import Link
+from coreto.net.contacts import Contact
+from coreto.net.links import OutgoingLink
 from coreto.net.owner_secret import OwnerSecret
 from coreto.net.security import ClusterKey, inner_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, has_message, receive_all
@@ -39,9 +40,7 @@ _EVENT = struct.Struct("=H")
 
 class _Peer(msgspec.Struct):
     name: str
-    monitor: Socket | None
-    """The monitor of the socket; None for a peer in this process."""
-    link: Link
+    link: OutgoingLink
     """The DEALER, wrapped so that injected network faults act on it."""
     address: str
     last_used: int = 0
@@ -62,6 +61,8 @@ class Peers:
         self._key = key
         self._owner = owner
         self._peers: dict[str, _Peer] = {}
+        self._monitors: dict[Socket, Socket] = {}
+        """The monitor of each DEALER on TCP."""
         self._send_count = 0
         self.get_voters: Callable[[], Collection[str]] = lambda: ()
         """Returns the replica ids of the voters, whose connections are never closed to make room."""
@@ -74,14 +75,13 @@ class Peers:
         self._evict_if_full()
         try:
             peer_port_address = inner_address(address, self._key)  # with a key, peers have a port of their own
-            link = self._worker.connect(name, peer_port_address, self._open_dealer)
+            link = self._worker.connect(name, peer_port_address, self._open_dealer, self._close_dealer)
         except (AddressError, ValueError):
             # The reference might have a wrong address. The peer is unreachable until the reference has the right one.
             return
-        peer = _Peer(name, monitor=None, link=link, address=address, last_used=self._send_count)
+        peer = _Peer(name, link=link, address=address, last_used=self._send_count)
         self._peers[replica] = peer
         if _uses_tcp(peer_port_address):  # connections inside this process are open immediately and never break
-            peer.monitor = self._worker.listen(link.socket.get_monitor_socket(), reports_sends=True)
             peer.early_messages = deque(maxlen=EARLY_MESSAGES_MAX)
 
     def send(self, replica: str, frame: bytes) -> None:
@@ -108,15 +108,24 @@ class Peers:
         """Look up the replica id of a peer by name; return an empty string if there is none."""
         return next((replica for replica, peer in self._peers.items() if peer.name == name), "")
 
+    def contact(self, replica: str) -> Contact | None:
+        """Return the state of the connection to a peer, or None if it has none over TCP."""
+        peer = self._peers.get(replica)
+        if peer is None or not _uses_tcp(peer.address):
+            return None
+        # The socket has the option `immediate`, so it is writable only while it is connected.
+        return Contact(peer.link.address, is_up=bool(peer.link.socket.poll(0, zmq.POLLOUT)), key=self._key)
+
     def read_disconnects(self, ready: set[Socket]) -> Iterator[str]:
         """Yield the replica ids of the peers whose connection broke since the last call.
 
         Also send the messages that were kept for new connections.
         """
         for replica, peer in self._peers.items():
-            if peer.monitor is None or peer.monitor not in ready:
+            monitor = self._monitors.get(peer.link.socket)
+            if monitor is None or monitor not in ready:
                 continue
-            kinds = {_EVENT.unpack_from(frames[0])[0] for frames in receive_all(peer.monitor, DRAIN_MAX)}
+            kinds = {_EVENT.unpack_from(frames[0])[0] for frames in receive_all(monitor, DRAIN_MAX)}
             if zmq.EVENT_HANDSHAKE_SUCCEEDED in kinds and peer.early_messages is not None:
                 # A socket learns of its new connection only when it is used. Without this call, the send may fail.
                 has_message(peer.link.socket)
@@ -136,7 +145,18 @@ class Peers:
         dealer = connected_socket(
             self._context, zmq.DEALER, address, monitor_events=monitor_events, key=self._key, routing_id=routing_id
         )
+        if monitor_events:
+            self._monitors[dealer] = self._worker.listen(dealer.get_monitor_socket(), reports_sends=True)
         return self._worker.close_on_stop(dealer)
+
+    def _close_dealer(self, dealer: Socket) -> None:
+        self._close_monitor(dealer)
+        self._worker.drop(dealer)
+
+    def _close_monitor(self, dealer: Socket) -> None:
+        if monitor := self._monitors.pop(dealer, None):
+            dealer.disable_monitor()
+            self._worker.drop(monitor)
 
     def _evict_if_full(self) -> None:
         """If there is no room for another connection, close the least recently used one that leads to no voter."""
@@ -149,9 +169,7 @@ class Peers:
     def _disconnect(self, replica: str) -> None:
         peer = self._peers.pop(replica, None)
         if peer is not None:
-            if peer.monitor:
-                peer.link.socket.disable_monitor()
-                self._worker.drop(peer.monitor)
+            self._close_monitor(peer.link.socket)
             self._worker.unlink(peer.link)
 
 

@@ -19,6 +19,7 @@ from coreto.core.effects import Persist, ReplyTo, Report, Route
 from coreto.core.reference.registry import Registry
 from coreto.journal.events import Halted
 from coreto.journal.traffic_events import CLIENTS, Received, Sent
+from coreto.net.contacts import Contacts
 from coreto.net.port_pair import bind_port_pair
 from coreto.net.request_frames import UnframedError, split
 from coreto.net.security import ClusterKey
@@ -117,6 +118,9 @@ class ReferenceRole(Role):
                         self._record_reply(body)
                 case Report(event):
                     self._recorder.note(event)
+
+    def list_contacts(self, now: float) -> Contacts:
+        return Contacts({}, {printable(server.name): str(server.rank) for server in self._registry.live_servers(now)})
 
     def on_role_stopped(self, name: str) -> None:
         """Remove the stopped role `name` from the list of live servers."""

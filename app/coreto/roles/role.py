@@ -21,6 +21,7 @@ from coreto.net.role_commands import (
     AnyCommand,
     Mark,
     PutFaults,
+    Reconnect,
     RecordHeartbeats,
     RecordMessages,
     RoleRestarted,
@@ -84,9 +85,11 @@ class Role(Worker):
                 self.faults.replace_all(faults)
             # Inside one process, ZeroMQ does not reconnect to a restarted role by itself.
             case RoleRestarted(name):
-                for link in self._links:
-                    if link.peer == name and isinstance(link, OutgoingLink):
-                        link.reconnect()
+                for link in self._links_to(name):
+                    link.reconnect()
+            case Reconnect(name):
+                for link in self._links_to(name):
+                    link.renew()
             case RoleStopped(name):
                 self.on_role_stopped(name)
             case Mark(number):  # the sender wants to know when all earlier commands are done
@@ -100,6 +103,9 @@ class Role(Worker):
                 return
             case command:
                 self.on_command(command)
+
+    def _links_to(self, name: str) -> list[OutgoingLink]:
+        return [link for link in self._links if link.peer == name and isinstance(link, OutgoingLink)]
 
     def on_role_stopped(self, name: str) -> None:
         """Handle the report that the role `name` in this process has stopped."""

@@ -33,6 +33,7 @@ from coreto.core.server.startup import Startup
 from coreto.faults.roles import RoleFault, SlowDisk
 from coreto.journal.events import ClockSet, ClusterRefused, Halted, TablesDiscarded
 from coreto.journal.recorder import Recorder
+from coreto.net.contacts import Contacts
 from coreto.net.own_address import host_of, is_loopback
 from coreto.net.role_commands import (
     AnyCommand,
@@ -189,6 +190,11 @@ class ServerRole(Role):
     def deadline(self, now: float) -> float:
         return self._phase.deadline() if self._phase is not None else super().deadline(now)
 
+    def list_contacts(self, now: float) -> Contacts:
+        assert self._sockets is not None
+        peers = self._phase.peer_contacts(now) if isinstance(self._phase, Serving) else {}
+        return Contacts(peers | self._sockets.contacts(now), {})
+
     def close(self) -> None:
         is_normal_shutdown = self._stopping.is_set() and not self._killed.is_set()
         if isinstance(self._phase, Serving) and is_normal_shutdown:
@@ -274,6 +280,7 @@ class ServerRole(Role):
 
     def _begin_serving(self, node: Node, store: ServerStore, sockets: ServerSockets) -> Phase:
         node.roles = self._addresses.roles
+        node.has_launcher = self._addresses.has_launcher
         serving = Serving(node, sockets, store, self.disk, self._recorder, self._halt, self._open_stream(node))
         if self._follow_command is not None:
             serving.follow(self._follow_command)

@@ -38,6 +38,7 @@ from coreto.core.server.node import Node
 from coreto.journal.recorder import Recorder
 from coreto.journal.traffic_events import LogChanged
 from coreto.journal.wall_clock import wall_time
+from coreto.net.contacts import Contact
 from coreto.net.role_commands import Follow
 from coreto.net.sockets import Socket
 from coreto.recording.traffic import ServerTraffic
@@ -49,6 +50,7 @@ from coreto.roles.storage_faults import StorageFaults
 from coreto.store.database import DiskError
 from coreto.store.server import ServerStore
 from coreto.texts import Sentence
+from coreto.wire.names import printable
 from coreto.wire.peer import AnyPeerMessage, Leave, PeerMessage, write_peer
 
 if TYPE_CHECKING:
@@ -65,6 +67,10 @@ SCRUB_ROWS = 32
 """Rows of the log that one step verifies."""
 PROXY_LINK_SECONDS = 1.0
 """Seconds after which the state of the link to the proxy is read again."""
+SILENT_VOTER_SECONDS = 1.5
+"""A voter that has not answered the coordinator for this long counts as down, for the coordinator's terminal."""
+LOCATIONS_SECONDS = 1.0
+"""Seconds between two updates of the roles' addresses that clients are told."""
 
 
 class Repairing:
@@ -156,6 +162,8 @@ class Serving:
         self._has_written = False
         """Whether the server has written to its disk since the latest check of the files."""
         self._proxy_link_due_at = 0.0
+        self._locations_due_at = 0.0
+        node.locations = sockets.locations()
         self.must_reload = False
         """Whether the server must start again from its disk, because a snapshot has replaced its tables."""
 
@@ -183,6 +191,9 @@ class Serving:
             for replica in sockets.peers.read_disconnects(ready):
                 node.on_disconnected(replica, now)
         self._receive_frequent(messages, now)
+        if now >= self._locations_due_at:
+            self._locations_due_at = now + LOCATIONS_SECONDS
+            node.locations = sockets.locations()
         if has_rare_input:
             self._receive_rare(now)
         # `_receive_rare` also checks the link to the proxy. But without the reference's replies, it may run rarely.
@@ -222,9 +233,25 @@ class Serving:
         node = self.node
         return {**node.status(now), "missing": node.replica.missing_entries, "awaits_snapshot": node.snapshot.is_active}
 
+    def peer_contacts(self, now: float) -> dict[str, Contact]:
+        """Return the state of the connections to the other voters and, on the coordinator, to the learners."""
+        node = self.node
+        names = {replica: learner.name for replica, learner in node.membership.learners.items()}
+        names |= {voter.replica: voter.name for voter in node.log.config.voters}
+        # A pulled cable leaves a connection open for a while, but the coordinator notices the silence.
+        coordinator_state = node.replica.coordinator_state
+        lags = coordinator_state.voter_lags(now) if coordinator_state and coordinator_state.is_established else {}
+        silent_voters = {replica for replica, (_behind, seconds) in lags.items() if seconds > SILENT_VOTER_SECONDS}
+        contacts = {}
+        for replica, name in names.items():
+            if contact := self._sockets.peers.contact(replica):
+                contacts[printable(name)] = contact._replace(is_up=contact.is_up and replica not in silent_voters)
+        return contacts
+
     def follow(self, command: Follow) -> None:
         """Adopt the addresses for clients and the rate limit of the machine that runs the cluster's broker."""
         self.node.roles = command.roles
+        self.node.locations = self._sockets.locations()
         self._clients.set_rate_limit(command.client_rate)
 
     def record_messages(self) -> None:

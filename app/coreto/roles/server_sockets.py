@@ -18,6 +18,8 @@ the peers, the brokers, the reference and the proxy are wrapped in *links*, whic
 
 from __future__ import annotations
 
+import math
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
@@ -27,12 +29,13 @@ import zmq
 
 from coreto.core.effects import Route
 from coreto.core.settings import Settings
+from coreto.net.contacts import Contact
 from coreto.net.links import OutgoingLink
-from coreto.net.own_address import host_of, with_host
+from coreto.net.own_address import host_of, is_loopback, port_of, with_host
 from coreto.net.owner_secret import BROKER, OwnerSecret
 from coreto.net.port_pair import NO_PEER_PORT
 from coreto.net.request_frames import DELIMITER
-from coreto.net.security import PEER_PORT_STEP, ClusterKey, inner_address
+from coreto.net.security import PEER_PORT_STEP, ClusterKey, inner_address, is_network_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket
 from coreto.net.stall_guard import StallGuard
 from coreto.net.worker import Worker
@@ -41,7 +44,16 @@ from coreto.roles.peers import Peers
 from coreto.roles.proxy_publisher import ProxyPublisher
 from coreto.roles.role import DRAIN_MAX
 from coreto.roles.server_ports import RoutedRequest, ServerPorts, split_request
-from coreto.wire.broker_messages import PROBE, AnyBackendMessage, BackendMessage, Ready, read_backend, write_backend
+from coreto.wire.broker_messages import (
+    BACKEND_PORT_STEP,
+    PROBE,
+    AnyBackendMessage,
+    BackendMessage,
+    Frontend,
+    Ready,
+    read_backend,
+    write_backend,
+)
 from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import UnreadableReplyError, read_reply, write_request
 from coreto.wire.publication import SERVERS_TOPIC, Announcement, read_announcement
@@ -50,6 +62,8 @@ from coreto.wire.services import Request
 
 _EXTERNAL_BROKER_ROUTE = b"foreign broker"
 """Put in front of the route of a request from an external broker, so that the reply leaves through the same socket."""
+REFERENCE_REPLY_SECONDS = 1.0
+"""A reference that owes a reply for this long counts as down, for the server's terminal."""
 
 
 class ServerAddresses(msgspec.Struct, frozen=True):
@@ -78,6 +92,8 @@ class ServerAddresses(msgspec.Struct, frozen=True):
     roles: dict[str, str] = {}
     """The addresses of the broker, the proxy and the other shared roles, by name. The server passes them on to its
     clients. In a lab, a `Follow` command replaces them."""
+    has_launcher: bool = True
+    """Whether the cluster may have a `coreto up`."""
 
 
 class ServerSockets:
@@ -90,6 +106,10 @@ class ServerSockets:
         self.turn_taker = worker.turn_taker
         self._context = context
         self._configured_peers = addresses.peers
+        self._open_reference = addresses.reference
+        """The reference's address for programs without the key."""
+        self._frontend_port = (port_of(addresses.broker) or BACKEND_PORT_STEP) - BACKEND_PORT_STEP
+        """The broker's port for clients."""
         self.ports = ServerPorts(worker, context, addresses.bind, addresses.key, addresses.owner, settings)
         self.address = addresses.advertise
         """The address at which other programs reach this server."""
@@ -101,6 +121,10 @@ class ServerSockets:
         self._external_broker = self._link_to("foreign broker", addresses.broker_rep, partial(self._open, zmq.ROUTER))
         # If the broker is external, the proxy and the reference are external too, and have no key.
         key = None if addresses.broker_rep else addresses.key
+        self._shared_key = key
+        self._broker_key = addresses.key
+        self._reference_asked_at = math.inf
+        """When the oldest unanswered request to the reference was sent."""
         self.reference_address = _reference_address(addresses.reference, key)
         """The address where this server connects to the reference."""
         self._reference = worker.connect(
@@ -141,7 +165,10 @@ class ServerSockets:
         for frames in self._broker.receive(DRAIN_MAX):
             body = frames[-1]
             # With a probe the broker only tests the connection. It expects no reply.
-            if body != PROBE and (message := read_backend(body)) is not None:
+            message = None if body == PROBE else read_backend(body)
+            if isinstance(message, Frontend):
+                self._frontend_port = message.port
+            elif message is not None:
                 yield message
 
     def from_external_broker(self) -> Iterator[RoutedRequest]:
@@ -154,6 +181,7 @@ class ServerSockets:
     def from_reference(self) -> Iterator[dict[str, Any]]:
         """Yield the `data` of the reference's replies."""
         for frames in self._reference.receive(DRAIN_MAX):
+            self._reference_asked_at = math.inf
             try:
                 _service, data = read_reply(frames[-1])
             except UnreadableReplyError as error:
@@ -206,6 +234,7 @@ class ServerSockets:
 
     def to_reference(self, request: Request, clock: int, timestamp: float) -> None:
         """Send a request in the course protocol. Here and below, `clock` is the Lamport timestamp."""
+        self._reference_asked_at = min(self._reference_asked_at, time.monotonic())
         self._reference.send(DELIMITER, _course_request(request, clock, timestamp))
 
     def to_external_peer(self, address: str, request_id: int, request: Request, clock: int, timestamp: float) -> None:
@@ -229,6 +258,36 @@ class ServerSockets:
             self.ports.reply(route, body)
 
     # Connections.
+
+    def locations(self) -> dict[str, str]:
+        """Return where clients find the roles that this server uses (see `ServerList.locations`)."""
+        links = {
+            "broker": (self._broker, self._frontend_port),
+            "reference": (self._reference, port_of(self._open_reference)),
+            "publish": (self._publisher, port_of(self._publisher.address)),
+            "proxy": (self._subscriber, self._subscriber and port_of(self._subscriber.address)),
+        }
+        locations = {}
+        for role, (link, port) in links.items():
+            if link is not None and link.address.startswith("tcp:"):
+                host = host_of(link.address)
+                # To another machine, our loopback is our own address.
+                if is_loopback(host) and is_network_address(self.address):
+                    host = host_of(self.address)
+                locations[role] = f"tcp://{host}:{port}"
+        return locations
+
+    def contacts(self, now: float) -> dict[str, Contact]:
+        """Return the state of the connections to the reference, the proxy and the broker."""
+        is_reference_up = now < self._reference_asked_at + REFERENCE_REPLY_SECONDS
+        is_proxy_up = self.publisher.reaches_proxy(now) is True
+        contacts = {
+            "reference": Contact(self._reference.address, is_reference_up, key=self._shared_key),
+            "proxy": Contact(self._publisher.address, is_proxy_up, zmq.PUB, self._shared_key),
+        }
+        if self._broker is not None:
+            contacts["broker"] = Contact(self._broker.address, self.reaches_broker(), key=self._broker_key)
+        return contacts
 
     def reaches_broker(self) -> bool:
         """Whether a broker has accepted our connection over TCP, with our key if there is one."""

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 import zmq
 
 from coreto.journal.sink import Sink
+from coreto.net.contacts import NO_CONTACTS, Contact, Contacts, monitor_events
 from coreto.net.sockets import Context, Frames, Socket, connected_socket, send
 from coreto.roles.proxy import GuardedProxyRole
 from coreto.roles.role import DRAIN_MAX
@@ -34,12 +35,28 @@ class ViewRole(GuardedProxyRole):
         self._proxy_sub = proxy_sub
         self._topics: Counter[bytes] = Counter()
         """How often each topic is subscribed to at the proxy. A new socket must repeat these subscriptions."""
+        self._monitor: Socket | None = None
+        """Reports on the connection to a proxy in another process."""
+        self._has_proxy = False
 
     def open(self) -> None:
         self._proxy = self.connect("proxy", self._proxy_sub, self._open_proxy_socket)
         self.open_subscriber_socket(flag="--bind")  # the option to name in the error if an address is in use
 
+    def close(self) -> None:
+        """Close the monitor, which must happen before its socket is closed."""
+        if self._monitor is not None:
+            self._proxy.socket.disable_monitor()
+            self.drop(self._monitor)
+
+    def list_contacts(self, now: float) -> Contacts:
+        if self._monitor is None:
+            return NO_CONTACTS
+        return Contacts({"proxy": Contact(self._proxy_sub, self._has_proxy, zmq.SUB)}, {})
+
     def receive_publications(self) -> list[Frames]:
+        if self._monitor is not None and (events := monitor_events(self.receive(self._monitor, DRAIN_MAX))):
+            self._has_proxy = events[-1] == zmq.EVENT_CONNECTED
         return self._proxy.receive(DRAIN_MAX)
 
     def forward_subscription(self, subscription: bytes) -> None:
@@ -50,7 +67,11 @@ class ViewRole(GuardedProxyRole):
         send(self._proxy.socket, (subscription,))
 
     def _open_proxy_socket(self, address: str) -> Socket:
-        socket = self.listen(connected_socket(self._context, zmq.XSUB, address))
+        self.close()
+        events = zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED if address.startswith("tcp:") else 0
+        socket = self.listen(connected_socket(self._context, zmq.XSUB, address, monitor_events=events))
+        self._monitor = self.listen(socket.get_monitor_socket(), reports_sends=True) if events else None
+        self._has_proxy = False
         for topic in self._topics.elements():
             send(socket, (SUBSCRIBE + topic,))
         return socket

@@ -4,6 +4,7 @@
     broker -> server   `RegisterSession`     before the first write; answered with `SessionRegistered`
     broker -> server   `Work`                clients' requests; answered with `Answers`
     broker -> server   `Overdue`             a request has had no timely answer
+    broker -> server   `Frontend`            the broker's port for clients, if that isn't the usual one
 
 A *session* is one run of the broker, registered in the log. The broker numbers the writes of its session, so that each
 takes effect once, even if the broker sends it again. `coreto schema` prints the docstrings of these classes.
@@ -19,6 +20,8 @@ from coreto.wire.tagged import TaggedCodec
 
 PROBE = b"\x00"
 """One byte that the broker sends to find out whether its connection to a server is still open."""
+BACKEND_PORT_STEP = 6
+"""The broker's port for servers is usually this far above its port for clients."""
 
 
 class BackendMessage(msgspec.Struct, frozen=True, kw_only=True):
@@ -66,6 +69,13 @@ class Echo(BackendMessage, frozen=True, kw_only=True, tag="echo"):
 class Overdue(BackendMessage, frozen=True, kw_only=True, tag="overdue"):
     """Notifies the servers that a request is overdue, so that they measure their links. Servers before release 0.11
     ignore it."""
+
+
+class Frontend(BackendMessage, frozen=True, kw_only=True, tag="frontend"):
+    """Tells a server the broker's port for clients, which the server passes on to them. Servers before release 0.14
+    ignore it."""
+
+    port: int
 
 
 class WorkItem(msgspec.Struct, frozen=True, array_like=True):
@@ -139,7 +149,9 @@ class OtherCluster(BackendMessage, frozen=True, kw_only=True, tag="other_cluster
     """Tells a server to stop, because the broker serves another cluster."""
 
 
-AnyBackendMessage = Ready | Echo | Overdue | Work | Answers | RegisterSession | SessionRegistered | OtherCluster
+AnyBackendMessage = (
+    Ready | Echo | Overdue | Frontend | Work | Answers | RegisterSession | SessionRegistered | OtherCluster
+)
 
 _codec: TaggedCodec[AnyBackendMessage] = TaggedCodec(AnyBackendMessage)
 

@@ -26,6 +26,13 @@ class ServerList(msgspec.Struct, frozen=True, omit_defaults=True):
     roles: dict[str, str] = {}
     """In a lab: the addresses of `broker`, `proxy`, `reference` and `journal` on the first machine, so that clients can
     follow a take-over. Otherwise only the address of the `proxy`."""
+    locations: dict[str, str] = {}
+    """Where the server that sends this list uses the `broker`, the `reference` and the proxy (`proxy` for subscribers,
+    `publish` for publishers), as addresses for clients. Roles in the server's own process are left out."""
+    has_launcher: bool | None = None
+    """Whether the cluster may have a `coreto up`. None from servers before release 0.14, which send no `locations`."""
+    sender: str = ""
+    """The replica id of the server that sends this list."""
 
 
 def write_server_list(
@@ -34,10 +41,23 @@ def write_server_list(
     servers: dict[str, str],
     learners: dict[str, str] | None = None,
     roles: dict[str, str] | None = None,
+    locations: dict[str, str] | None = None,
+    *,
+    has_launcher: bool | None = None,
+    sender: str = "",
 ) -> dict[str, object]:
     """Return the field to add to a reply."""
     reachable = [(name, address) for name, address in servers.items() if address]
-    server_list = ServerList(cluster, coordinator, dict(reachable[:SERVERS_MAX]), learners or {}, roles or {})
+    server_list = ServerList(
+        cluster,
+        coordinator,
+        dict(reachable[:SERVERS_MAX]),
+        learners or {},
+        roles or {},
+        locations or {},
+        has_launcher,
+        sender,
+    )
     return {SERVER_LIST_KEY: msgspec.to_builtins(server_list)}
 
 

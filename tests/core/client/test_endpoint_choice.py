@@ -461,3 +461,19 @@ def test_request_waits_until_a_connection_is_made():
     choice = connected()
     choice.on_opening(NOW)
     assert choice.current is None
+
+
+@pytest.mark.parametrize("has_quorum", [True, False])
+def test_client_whose_voters_have_all_moved_learns_their_addresses_from_a_learner(has_quorum):
+    moved = {name: address.replace("tcp://", "tcp://new-") for name, address in SERVERS.items()}
+    choice = informed()
+    choice.learners = {"lab-02": "tcp://learner:1"}
+    choice.on_lost("broker", NOW)
+    now, probed = NOW, []
+    while "tcp://learner:1" not in probed:
+        probed.append(probed_address(choice, now))
+        now = choice.deadline() if probed[-1] != "tcp://learner:1" else now
+    assert sorted(probed[:-1]) == sorted(2 * [*SERVERS.values()]), "an ordinary failover tries only the voters"
+    next_probe = answer_probe(choice, now, quorum=has_quorum, servers=moved)
+    assert choice.server_list.servers == moved
+    assert (choice.current, next_probe) == (("server", None) if has_quorum else (None, moved["s3"]))

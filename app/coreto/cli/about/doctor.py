@@ -27,6 +27,7 @@ import zmq
 
 from coreto import __version__
 from coreto.cli.launch.role_options import cluster_folder
+from coreto.cli.operate.find_roles import address_of, find_roles
 from coreto.cli.printing import show
 from coreto.cli.statuses import DONE, FAILED
 from coreto.client.direct_requests import ask_direct
@@ -36,7 +37,7 @@ from coreto.launcher.config import addresses as ports
 from coreto.launcher.config.addresses import is_free, next_base_port
 from coreto.launcher.data.folder import DataFolder, try_lock
 from coreto.launcher.data.key_file import key_exposure_warning
-from coreto.net.own_address import COURSE_NAMES, LOOPBACK, is_loopback
+from coreto.net.own_address import COURSE_NAMES, LOOPBACK, host_of, is_loopback, port_of
 from coreto.net.security import PEER_PORT_STEP
 from coreto.net.sockets import end_context, make_context
 from coreto.net.system_blocks import app_control_advice, block_rule_advice, outgoing_advice
@@ -447,18 +448,23 @@ def check_app_control() -> Iterator[Finding]:
 
 
 def check_other_machine(host: str, base_port: int) -> Iterator[Finding]:
-    closed_ports = [
-        port for port in (base_port + ports.BROKER, base_port + ports.XPUB) if not _accepts_connections(host, port)
-    ]
+    options = argparse.Namespace(host=host, base_port=base_port)
+    find_roles(options, ("broker", "proxy", "reference"))
+    closed_ports: dict[str, list[str]] = {}
+    for address in (address_of(options, "broker"), address_of(options, "proxy")):
+        if not _accepts_connections(host_of(address), port_of(address) or 0):
+            closed_ports.setdefault(host_of(address), []).append(str(port_of(address)))
     if closed_ports:
-        numbers = ", ".join(map(str, closed_ports))
-        result = _("{host} does not accept connections on these ports: {ports}.", host=host, ports=numbers)
+        template = N_("{host} does not accept connections on these ports: {ports}.")
+        result = " ".join(_(template, host=name, ports=", ".join(numbers)) for name, numbers in closed_ports.items())
         question = _("Was Coreto started with --listen on that machine, and does its firewall allow connections?")
         yield Finding("other", FAIL, result, f"{question} {outgoing_advice()}".rstrip())
         return
+    reference = address_of(options, "reference")
+    host = host_of(reference)  # it is this machine's clock that is read
     context = make_context()
     try:
-        offset = ask_direct(context, f"tcp://{host}:{base_port + ports.REFERENCE}", "clock").clock_offset("time") or 0.0
+        offset = ask_direct(context, reference, "clock").clock_offset("time") or 0.0
     except ClientError as error:
         yield Finding(
             "other", WARN, str(error), _("The reference may be running on another machine, or its port may be closed.")

@@ -13,16 +13,17 @@ from io import StringIO
 from pathlib import Path
 from typing import TextIO
 
-from coreto.cli.launch.role_options import default_folder, journal_address, role_address
+from coreto.cli.launch.role_options import default_folder, journal_address, own_routing_id
+from coreto.cli.operate.find_roles import address_of, own_broker
 from coreto.cli.printing import CountingLine, say
 from coreto.cli.statuses import CommandError
 from coreto.client.bot import Bot, bot_names, current_writers
 from coreto.client.chat import POLL_SETTINGS, NetworkChat
 from coreto.client.client import Client
+from coreto.client.connections import NO_ROUTING_ID
 from coreto.client.errors import ClientError
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.launcher.admin.control_client import RemoteJournalClient
-from coreto.launcher.config import addresses as ports
 from coreto.launcher.program import stop_request
 from coreto.net.threads import ThreadGroup
 from coreto.output.control_characters import write_lines
@@ -58,18 +59,24 @@ def run_chat(options: argparse.Namespace) -> int:
     from coreto.prompt.run import run_prompt  # other programs that use this module start faster
 
     script = read_script(options.script)
-    broker = role_address(options, options.broker, ports.BROKER)
+    broker = address_of(options, "broker")
+    teacher = own_broker(options)
     chat = NetworkChat(
         broker=broker,
-        proxy=role_address(options, options.proxy_sub, ports.XPUB),
-        reference=role_address(options, options.reference, ports.REFERENCE),
+        proxy=address_of(options, "proxy"),
+        reference=address_of(options, "reference"),
         timestamp=options.timestamp,
         # If only one of the two is given, the other is a default, and may belong to another cluster.
         is_reference_guessed=bool(options.broker) != bool(options.reference),
         directory=options.directory,
+        key=lambda: teacher.key if teacher else None,
+        name=own_routing_id if teacher else NO_ROUTING_ID,
     )
     folder = _chat_folder()
     journal = journal_address(options, options.reference)
+    welcome = [_("Chat at {broker}. Type /help for the commands, /quit to leave.", broker=broker)]
+    if teacher:
+        welcome.append(_("You run the broker, so this is the teacher's prompt."))
     return run_prompt(
         chat,
         stdin=sys.stdin,
@@ -80,12 +87,13 @@ def run_chat(options: argparse.Namespace) -> int:
         # The prompt remembers its users separately for each broker's address.
         memory=FileMemory(folder / re.sub(r"\W+", "-", broker)[:NAME_LETTERS_MAX]) if folder else None,
         script=script,
-        welcome=[_("Chat at {broker}. Type /help for the commands, /quit to leave.", broker=broker)],
+        welcome=welcome,
         history_file=folder / "history" if folder else None,
         no_color=bool(os.environ.get("NO_COLOR")),
         is_plain=options.plain,
         as_data=options.json,
         remote_journal=RemoteJournalClient(journal, chat.directory) if journal else None,
+        publisher=partial(address_of, options, "publish") if teacher else None,
         if_empty=_("There is no input, so the chat is closing. Start it in a terminal, or give a file with --script."),
     )
 
@@ -124,11 +132,11 @@ def _unused_bot_names(options: argparse.Namespace) -> list[str]:
 
 def _bot_client(options: argparse.Namespace, settings: Settings = DEFAULTS) -> Client:
     return Client(
-        role_address(options, options.broker, ports.BROKER),
+        address_of(options, "broker"),
         settings=settings,
         timestamp=options.timestamp,
         through="server" if options.direct else "either",
-        reference="" if options.broker else role_address(options, None, ports.REFERENCE),
+        reference="" if options.broker else address_of(options, "reference"),
         directory=options.directory,
     )
 

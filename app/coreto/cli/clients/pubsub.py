@@ -7,10 +7,9 @@ import json
 import sys
 import time
 
-from coreto.cli.launch.role_options import role_address
+from coreto.cli.operate.find_roles import address_of
 from coreto.cli.printing import say
 from coreto.client.direct_requests import publish_direct, subscribed_socket
-from coreto.launcher.config import addresses as ports
 from coreto.net.sockets import end_context, make_context
 from coreto.output.control_characters import visible, write_lines
 from coreto.output.render import render_message
@@ -35,7 +34,7 @@ POLL_MS = 1000
 
 def run_pub(options: argparse.Namespace) -> int:
     """Publish one message through the proxy."""
-    address = role_address(options, options.proxy, ports.XSUB)
+    address = address_of(options, "publish")
     # Not a direct message. It has no `seq`, log index or id, because no server has stored it.
     publication = Publication(
         options.topic,
@@ -64,7 +63,7 @@ def run_pub(options: argparse.Namespace) -> int:
 
 def run_sub(options: argparse.Namespace) -> int:
     """Print every publication on the topics, until the command is stopped."""
-    address = role_address(options, options.proxy_sub, ports.XPUB)
+    address = address_of(options, "proxy")
     context = make_context()
     try:
         socket = subscribed_socket(context, address, options.topics)

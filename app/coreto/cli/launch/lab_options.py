@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from coreto.cli.launch.options import UpOptions
 from coreto.cli.launch.role_options import cluster_folder
+from coreto.cli.launch.running_twin import refuse_running_twin
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.launcher.config.description import EVERYWHERE
@@ -18,6 +19,7 @@ from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.key_file import KEY_FILE, read_key
 from coreto.launcher.data.start_decision import FolderContents, RefuseStart, UpFlags, decide_up
+from coreto.launcher.lab.first_machine import roles_at
 from coreto.net.own_address import LOOPBACK, has_address, room_host
 from coreto.net.sockets import end_context, make_context
 from coreto.texts import _
@@ -36,7 +38,11 @@ def with_remembered_lab(options: UpOptions) -> UpOptions:
         try:
             if options.take_over:
                 options = replace(options, seeds=_take_over(options, options.take_over, folder))
-            options = _with_remembered_options(options, read_contents(folder))
+            contents = read_contents(folder)
+            if contents.usable and contents.needs_other_machines and contents.lab:
+                first = contents.lab.first
+                refuse_running_twin(contents.usable, roles_at(first.host, first.base_port)["reference"])
+            options = _with_remembered_options(options, contents)
         finally:
             folder.release()
     elif options.take_over:
@@ -49,8 +55,9 @@ def with_remembered_lab(options: UpOptions) -> UpOptions:
 def _with_remembered_options(options: UpOptions, contents: FolderContents) -> UpOptions:
     """Return the options with what the folder of a lab remembers, except where the user has set a value.
 
-    That is the number of its own servers. The address, ports and rate limit return only if the cluster cannot work
-    without other machines, or takes over; otherwise loopback stays the default.
+    That is the number of its own servers, and which network it chose. The address to listen on, the ports and
+    the rate limit return only if the cluster cannot work without other machines, or takes over; otherwise loopback
+    stays the default.
     """
     # The folder has no server that could be started.
     if not contents.usable:
@@ -63,13 +70,10 @@ def _with_remembered_options(options: UpOptions, contents: FolderContents) -> Up
     if is_lab:
         listen_host = lab_state.listen if lab_state and lab_state.listen else EVERYWHERE
         remembered_options["listen"] = listen_host if has_address(listen_host) else room_host()
+    if lab_state is not None:
+        remembered_options["preferred"] = lab_state.first.host
     if is_lab and lab_state is not None:
-        first_machine = lab_state.first
-        remembered_options |= {
-            "preferred": first_machine.host,
-            "base_port": first_machine.base_port,
-            "client_rate": first_machine.client_rate,
-        }
+        remembered_options |= {"base_port": lab_state.first.base_port, "client_rate": lab_state.first.client_rate}
     # `chosen` names the options that the user has set.
     new_defaults = {name: value for name, value in remembered_options.items() if name not in options.chosen}
     return replace(options, is_lab=is_lab, **new_defaults)

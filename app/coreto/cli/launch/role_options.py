@@ -19,7 +19,9 @@ from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.core.broker.rate_limit import CLIENT_RATE
 from coreto.launcher.config import addresses as ports
+from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.data.key_file import own_key, own_secret, read_key
+from coreto.launcher.data.running_roles import running_roles
 from coreto.net.own_address import (
     EVERY_INTERFACE,
     INTERNET,
@@ -27,7 +29,7 @@ from coreto.net.own_address import (
     host_of,
     is_known,
     is_loopback,
-    own_host,
+    reachable_host,
     room_host,
 )
 from coreto.net.security import (
@@ -101,12 +103,13 @@ def server_port(options: RoleOptions, rank: int, host: str, claims: ExitStack | 
 def advertised_host(options: RoleOptions, bind_address: str, peer_host: str) -> str:
     """Return the host at which other programs can reach a role that binds to `bind_address`.
 
-    If that address means all interfaces, return this computer's address on the route to `peer_host`.
+    If that address means all interfaces, return this computer's address on the route to `peer_host`, or on its
+    network if that host is this computer.
     """
     host = host_of(bind_address)
     if options.advertise:
         return str(options.advertise)
-    return own_host(peer_host) if host in EVERY_INTERFACE else host
+    return reachable_host(peer_host) if host in EVERY_INTERFACE else host
 
 
 def advertised_address(options: RoleOptions, bind_address: str, peer_host: str) -> str:
@@ -195,6 +198,11 @@ def default_server_folders() -> list[Path]:
     return sorted(server_folder("any").parent.glob("server-*"))
 
 
+def running_roles_folder() -> Path:
+    """Return the folder in which separately started roles record that they run (see `running_roles`)."""
+    return default_folder("running")
+
+
 def secret_file() -> Path:
     """Return the file with the secret that all programs of one user share."""
     return default_folder("owner.secret")
@@ -213,8 +221,11 @@ def default_folder(role: str) -> Path:
 
 
 def run_key(options: argparse.Namespace) -> int:
-    """Print a cluster's join code; create it if there is none."""
+    """Print a cluster's join code; create it if there is none. Without --data, the code of this account's running
+    roles comes first."""
     folder = cluster_folder(options.data)
+    if options.data is None and not DataFolder(folder).is_in_use():
+        folder = next((role.folder for role in running_roles(running_roles_folder()) if role.key), folder)
     try:
         make_folder(folder)
         is_new = read_key(folder) is None

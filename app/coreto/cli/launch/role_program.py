@@ -19,8 +19,9 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from coreto.cli.launch.event_log import RoleStory
 from coreto.cli.launch.options import RoleOptions
-from coreto.cli.launch.role_options import journal_address, secret_file
+from coreto.cli.launch.role_options import journal_address, running_roles_folder, secret_file
 from coreto.cli.printing import say
 from coreto.cli.statuses import DONE, FAILED, INTERNAL
 from coreto.cli.viewing.journal_output import journal_to
@@ -33,8 +34,10 @@ from coreto.journal.sink import Sink, nowhere
 from coreto.launcher.config.role_config import ReferenceConfig, RoleConfig, ServerConfig
 from coreto.launcher.data.key_file import JoinCode, KeyFileError, own_secret
 from coreto.launcher.data.lab_state import LabFile
+from coreto.launcher.data.running_roles import recorded_as_running
 from coreto.launcher.lab.following import FollowerDriver
 from coreto.launcher.lab.reporting import KILL, START, Reporting
+from coreto.launcher.monitoring.contact_notices import ContactNotices
 from coreto.launcher.monitoring.host_monitor import HostMonitor
 from coreto.launcher.monitoring.notices import notice
 from coreto.launcher.monitoring.server_messages import ServerMessages
@@ -109,7 +112,9 @@ def run_role(
         make_follower_driver = partial(FollowerDriver, lab_file, follower, options.client_rate)
         program = _JoinedServer(config, startup_notice, monitor, journal_address(options, None), make_follower_driver)
     program.join_code = join_code
-    return _run(program, options)
+    port = config.binds[0].rpartition(":")[2]
+    with recorded_as_running(running_roles_folder(), options.command, port if port.isdecimal() else "any", config.key):
+        return _run(program, options)
 
 
 def run_as_child(config: RoleConfig, options: RoleOptions, parent: ParentPipes) -> int:
@@ -129,6 +134,8 @@ def _address_to_watch(config: RoleConfig, options: RoleOptions) -> _WatchedAddre
     host = next((host_of(address) for address in config.binds if not is_loopback(host_of(address))), LOOPBACK)
     if options.advertise:  # the user has chosen the address that others are told
         return _NOTHING_TO_WATCH
+    if host in EVERY_INTERFACE and isinstance(config, ServerConfig):
+        return _WatchedAddress(host_of(config.addresses.advertise), can_rebind=True)
     if host in EVERY_INTERFACE:
         return _WatchedAddress(own_host(INTERNET), can_rebind=True)
     return _WatchedAddress(host, can_rebind=isinstance(config, ServerConfig))
@@ -256,10 +263,12 @@ class _StandaloneRole(_RoleProgram):
         self._startup_notice = startup_notice
         self._monitor = monitor
         self._server_messages: ServerMessages | None = None
+        self._story = RoleStory(_print_with_time)
+        self._contact_notices: ContactNotices | None = None
         self.join_code: JoinCode | None = None
 
     def make_sink(self) -> Sink:
-        return fan_out(_print_notice, self._keep_join_code_if_admitted)
+        return fan_out(_print_notice, self._story.on_event, self._keep_join_code_if_admitted)
 
     def _keep_join_code_if_admitted(self, event: Event) -> None:
         """Store the join code once the server knows a coordinator, which shows that the code was right."""
@@ -274,15 +283,28 @@ class _StandaloneRole(_RoleProgram):
     def on_ready(self, role: Worker) -> None:
         say(self._startup_notice(role))
         self._recorder = Recorder(role.name, self._all_sinks)
+        self._close_contact_notices()
+        self._contact_notices = ContactNotices(self._context, role, time.monotonic())
+        role.watch_contacts()
         if isinstance(role, ServerRole):
             role.updates_status = True
             self._server_messages = ServerMessages(role.name, self._listening_ports(role.address))
+
+    def _close_contact_notices(self) -> None:
+        if self._contact_notices is not None:
+            self._contact_notices.close()
+
+    def clean_up(self) -> None:
+        self._close_contact_notices()
 
     def _listening_ports(self, address: str) -> list[int]:
         port = int(address.rpartition(":")[2])
         return [port, port + PEER_PORT_STEP] if self._key else [port]
 
     def report_changes(self, role: Worker) -> None:
+        if self._contact_notices is not None:
+            for line in self._contact_notices.poll(time.monotonic()):
+                self._story.tell(line)
         if self._server_messages is not None and isinstance(role, ServerRole):
             has_faults = not role.faults.is_empty
             for message in self._server_messages.on_status(role.status, time.monotonic(), has_faults=has_faults):
@@ -335,7 +357,9 @@ class _JoinedServer(_StandaloneRole):
         self._reporting.on_contact = self._print_contact_notice
         self._reporting.on_alone = self._on_launcher_lost
         self._reporting.on_return = self._withdraw_take_over_advice
-        return fan_out(self._print_notice_if_useful, self._keep_join_code_if_admitted, self._reporting.record)
+        return fan_out(
+            self._print_notice_if_useful, self._story.on_event, self._keep_join_code_if_admitted, self._reporting.record
+        )
 
     def _print_notice_if_useful(self, event: Event) -> None:
         # That notice advises a command for the first machine's prompt, which is out of reach now.
@@ -431,6 +455,7 @@ class _JoinedServer(_StandaloneRole):
 
     def clean_up(self) -> None:
         """Send the events that have not been sent yet."""
+        super().clean_up()
         self._reporting.stop()
         self._reporting.join()
 

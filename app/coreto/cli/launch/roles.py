@@ -37,6 +37,7 @@ from coreto.cli.launch.role_options import (
     unreachable_error,
 )
 from coreto.cli.launch.role_program import run_as_child, run_role
+from coreto.cli.launch.running_twin import refuse_running_twin
 from coreto.cli.launch.server_name import (
     default_server_name,
     name_of_this_machine,
@@ -50,6 +51,7 @@ from coreto.client.directory import Directory
 from coreto.core.settings import Settings
 from coreto.core.take_over import FirstMachineFollower
 from coreto.launcher.config import addresses as ports
+from coreto.launcher.config.description import EVERYWHERE
 from coreto.launcher.config.role_config import (
     BrokerConfig,
     ProxyConfig,
@@ -68,14 +70,15 @@ from coreto.launcher.offline.locked_folder import REFERENCE_LOCK
 from coreto.launcher.program import stop_request
 from coreto.launcher.supervision.child import ParentPipes
 from coreto.net.connection_limiter import has_open_address
-from coreto.net.own_address import LOOPBACK, host_of, is_loopback, own_host
+from coreto.net.host_names import GLANCE_SECONDS, numeric_address
+from coreto.net.own_address import LOOPBACK, host_of, is_address, is_loopback, reachable_host
 from coreto.net.security import ClusterKey
 from coreto.net.system_blocks import block_rule_advice
 from coreto.net.worker import Worker
 from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.store.database import StoreError
 from coreto.store.files import make_folder
-from coreto.store.server import BootstrapRecord, opened
+from coreto.store.server import FILE_NAME, BootstrapRecord, opened
 from coreto.texts import N_, _, plural
 from coreto.wire.dialect import PLAIN
 
@@ -105,7 +108,7 @@ def _run_for_parent(options: RoleOptions) -> int:
     run = partial(run_as_child, config, options, parent)
     if isinstance(config, ServerConfig | ReferenceConfig):
         lock_name = SERVER_LOCK if isinstance(config, ServerConfig) else REFERENCE_LOCK
-        return _run_with_lock(config.folder, lock_name, run)
+        return _run_with_lock(config.folder, lock_name, run, has_lease=False)  # the parent's lease covers this folder
     return run()
 
 
@@ -139,8 +142,8 @@ def _run_broker(options: RoleOptions) -> int:
         frontends=frontends,
         backends=() if has_only_external_servers else bind_addresses(options, options.backend, ports.BACKEND),
         foreign_backends=external_backends,
+        owner=own_secret(secret_file()),  # before `role_key`: with --no-key too, this account is the teacher
         key=role_key(options),
-        owner=own_secret(secret_file()),
         cluster=options.cluster,
     )
     return run_role(config, options, lambda role: listening_notice(options, role.name, config.binds))
@@ -177,7 +180,14 @@ def _run_server(options: RoleOptions) -> int:
     folder = Path(options.data) if options.data else server_folder(name)
     key = role_key(options, folder)
     # Check the addresses before the folder is touched. The rank is not known yet, and 0 stands for none.
-    problem = unknown_host_error(options) or _address_error(_server_addresses(options, 0, key))
+    unknown_host = unknown_host_error(options)
+    if unknown_host and (folder / FILE_NAME).exists():
+        # The name may belong to a machine that is switched off. A member's vote matters most then, so it starts anyway.
+        say(" ".join([unknown_host, _("The server starts anyway, and keeps trying.")]))
+        unknown_host = ""
+    for address in filter(None, (options.reference, options.broker, options.proxy, options.proxy_sub)):
+        numeric_address(address, GLANCE_SECONDS)  # so that the first attempt to connect has the answer
+    problem = unknown_host or _address_error(_server_addresses(options, 0, key))
     if problem:
         raise CommandError(problem, USAGE)
     with ExitStack() as claims:
@@ -216,6 +226,9 @@ def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey
     if isinstance(decision, RefuseStart):
         is_damaged = isinstance(contents.single, StoreError)  # then a parent must not start this server again
         raise StoreError(decision.reason) if is_damaged else CommandError(decision.reason)
+    if isinstance(contents.single, UsableServer) and not options.steered:
+        reference = role_address(options, options.reference, ports.REFERENCE)
+        stop_request.unless_stopped("find-twin", partial(refuse_running_twin, [contents.single], reference))
     join_code = None if options.join is None else JoinCode(folder, options.join)
     if join_code is not None:
         # If the folder has a key already, the new code replaces it only after it has worked (see `role_program`).
@@ -239,7 +252,7 @@ def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey
     if has_open_address(addresses.bind) and (advice := block_rule_advice()):
         say(advice)
     # A server that joins at the default ports expects a `coreto up` there, and sends it its events.
-    reports_to_launcher = not options.genesis and bool(journal_address(options, options.reference))
+    reports_to_launcher = _may_have_launcher(options)
     config = ServerConfig(
         name=name,
         language=reply_language(options),
@@ -287,6 +300,10 @@ def _store_voter_addresses(folder: Path, server: UsableServer, directory: Direct
             store.store_addresses({voter.replica: addresses_on_host[voter.name] for voter in voters_on_host})
 
 
+def _may_have_launcher(options: RoleOptions) -> bool:
+    return not options.genesis and bool(journal_address(options, options.reference))
+
+
 def _server_addresses(
     options: RoleOptions, rank: int, key: ClusterKey | None, claims: ExitStack | None = None
 ) -> ServerAddresses:
@@ -295,6 +312,7 @@ def _server_addresses(
     binds = options.bind or [f"tcp://{host}:{server_port(options, rank, host, claims)}"]
     proxy_sub = role_address(options, options.proxy_sub, ports.XPUB)
     is_in_lab = not (options.broker or is_loopback(options.host))
+    lab_roles = roles_at(options.host, options.base_port) | {"reference": reference} if is_in_lab else {}
     default_broker = "" if options.broker_rep else role_address(options, None, ports.BACKEND)
     # With a key, anybody may run a server. Only one that `coreto up` has started belongs to the teacher.
     belongs_to_teacher = key is None or (options.steered and not options.no_teacher)
@@ -310,7 +328,8 @@ def _server_addresses(
         key=key,
         owner=own_secret(secret_file()) if belongs_to_teacher else None,
         stream=options.log,
-        roles=roles_at(options.host, options.base_port) if is_in_lab else {"proxy": proxy_sub},
+        roles=lab_roles | {"proxy": proxy_sub},
+        has_launcher=options.steered or _may_have_launcher(options),
     )
 
 
@@ -321,13 +340,15 @@ def _listen_host(options: RoleOptions, reference: str, key: ClusterKey | None) -
     """
     if options.listen:
         return str(options.listen)
-    is_cluster_remote = not is_loopback(host_of(reference))
-    return own_host(host_of(reference)) if is_cluster_remote and key is not None else LOOPBACK
+    if is_loopback(host_of(reference)) or key is None:
+        return LOOPBACK
+    host = reachable_host(host_of(reference))
+    return host if is_address(host) else EVERYWHERE  # offline, listen at whichever address comes later
 
 
-def _run_with_lock(folder: Path, lock_name: str, run: Callable[[], int]) -> int:
+def _run_with_lock(folder: Path, lock_name: str, run: Callable[[], int], *, has_lease: bool = True) -> int:
     """Create the folder, and call `run` while it is locked. Raise `CommandError` if another program has the lock."""
-    folder_lock = FolderLock(folder / lock_name)
+    folder_lock = FolderLock(folder / lock_name, has_lease=has_lease)
     try:
         make_folder(folder)
         is_taken = folder_lock.take()

@@ -39,7 +39,6 @@ from coreto.launcher.program import stop_request
 from coreto.launcher.program.gc_tuning import tune_garbage_collector
 from coreto.net.malloc_tuning import limit_arenas
 from coreto.net.own_address import LOOPBACK, host_of, is_loopback
-from coreto.net.sockets import AddressError
 from coreto.output.control_characters import write_lines
 from coreto.prompt import RESTART_CLUSTER
 from coreto.teaching.monitor_runner import MonitoringSink
@@ -126,9 +125,6 @@ def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: S
         # If the usual ports were busy, another cluster may be using them.
         notices = _neighbour_notices(cluster) if options.base_port != lab_options.base_port else []
         return _serve(cluster, options, script, page, notices), command_line_options
-    except AddressError as error:
-        error.flag = "--base-port"  # the flag that the error message advises
-        raise
     finally:
         shutdown.close()
 
@@ -326,7 +322,8 @@ def _neighbour_notices(cluster: Cluster) -> list[str]:
         return []
     return [
         _(
-            "Another cluster is already running on this machine, and `coreto chat` joins that one. The cluster "
-            "that you have just started is separate."
+            "Another cluster is already running on this machine. The one that you have just started is separate: "
+            "others join it with `{command}`.",
+            command=ports.joining_command("chat", LOOPBACK, cluster.description.addresses.base_port),
         )
     ]

@@ -9,15 +9,14 @@ import argparse
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from coreto.cli.launch.role_options import role_address
 from coreto.cli.operate.find_cluster import listed_servers, live_servers, resolve_server_options
+from coreto.cli.operate.find_roles import address_of
 from coreto.cli.printing import show
 from coreto.cli.statuses import FAILED
 from coreto.client.admin import announce_coordinator, request_election
 from coreto.client.clocks import clock_row, set_clock_of
 from coreto.client.direct_requests import Answer, ask_direct
 from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each, find
-from coreto.launcher.config import addresses as ports
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.output.results import Facts
@@ -61,8 +60,8 @@ class Admin:
     def __init__(self, context: Context, options: argparse.Namespace) -> None:
         self.context = context
         self.options = options
-        self.reference = role_address(options, options.reference, ports.REFERENCE)
-        self.proxy = role_address(options, options.proxy, ports.XSUB)
+        self.reference = address_of(options, "reference")
+        self.proxy = address_of(options, "publish")
         self.key: ClusterKey | None = options.join
         self.as_json = bool(options.json)
         self._timestamp: TimestampKind = options.timestamp

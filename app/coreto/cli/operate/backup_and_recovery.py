@@ -59,8 +59,8 @@ def run_data(options: argparse.Namespace) -> int:
 
 
 def require_default_folder(data: Path) -> None:
-    """If the default folder is missing, but this machine has folders of `coreto server`, name those in an error."""
-    if not data.exists() and (server_folders := default_server_folders()):
+    """If the default folder has no servers, but this machine has folders of `coreto server`, name those in an error."""
+    if not any(data.glob("server*")) and (server_folders := default_server_folders()):
         raise FolderError(
             _(
                 "This machine only has data from separately started servers. Choose the folder with --data: {folders}",

@@ -14,8 +14,9 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
 from datetime import datetime
 
-from coreto.cli.launch.role_options import cluster_folder, default_server_folders, role_address
+from coreto.cli.launch.role_options import cluster_folder, default_server_folders, running_roles_folder
 from coreto.cli.operate.find_cluster import follow_host, locate_cluster, port_of, teacher_chat, warn_of_other_cluster
+from coreto.cli.operate.find_roles import address_of
 from coreto.cli.printing import CountingLine, show, show_failure
 from coreto.cli.statuses import DONE, FAILED
 from coreto.cli.windows_console import obeys_escapes
@@ -25,6 +26,7 @@ from coreto.client.errors import ClientError, RefusedError, UnreachableError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderLock
+from coreto.launcher.data.running_roles import running_roles
 from coreto.net import cancellation
 from coreto.net.own_address import LOOPBACK
 from coreto.output.control_characters import visible, write_lines
@@ -71,10 +73,14 @@ def _host_of_other_cluster(options: argparse.Namespace) -> str | None:
     """Return this machine's address if `status` should check a cluster other than the one in the data folder."""
     if options.data:
         return None
+    if options.reference:
+        return LOOPBACK
     _folder, info, other_address = locate_cluster(None, options.base_port)
     if options.base_port != ports.BASE_PORT:
         is_own = info is not None and port_of(info["broker"]) in (None, options.base_port)
         return None if is_own else LOOPBACK
+    if info is None and running_roles(running_roles_folder()):  # this account's roles, started separately
+        return LOOPBACK
     if info is not None or not other_address:
         return None
     warn_of_other_cluster(other_address)
@@ -163,8 +169,8 @@ def _local_session(options: argparse.Namespace) -> Iterator[ChatSession]:
         if control.is_running() or not _runs_single_server(options):
             raise _naming_other_cluster(error, options) from None
         message = _(
-            "This machine only runs one of the cluster's servers. Run this command on the first machine, or check the "
-            "cluster from here with `coreto status --host HOST`."
+            "This machine only runs one of the cluster's servers, and this command works only where `coreto up` is "
+            "running, not with separate roles. To check the cluster from here, use `coreto status --host HOST`."
         )
         raise UnreachableError(message, error.code, error.rule) from None
     _require_ports([info["broker"]])
@@ -187,9 +193,7 @@ def _runs_single_server(options: argparse.Namespace) -> bool:
 def _remote_session(options: argparse.Namespace) -> Iterator[ChatSession]:
     """Yield a session in a cluster whose roles were started separately, or on another computer."""
     follow_host(options)
-    broker = role_address(options, None, ports.BROKER)
-    proxy = role_address(options, None, ports.XPUB)
-    reference = role_address(options, None, ports.REFERENCE)
+    broker, proxy, reference = (address_of(options, role) for role in ("broker", "proxy", "reference"))
     with closing(NetworkChat(broker=broker, proxy=proxy, reference=reference, directory=options.directory)) as chat:
         yield ChatSession(chat)
 

@@ -3,8 +3,8 @@
 A cluster on this computer is found through its data folder, because it may not be at the usual address: it may listen
 at one network address only (`--listen`), or on other ports because the usual ones were busy.
 
-In a lab, `--host` may name any machine that runs a server, since each server knows where the first machine is. A
-`Directory` remembers what the servers have answered.
+Otherwise `--host` may name the machine of any role, and `find_roles` finds the others. A `Directory` remembers what the
+servers have answered.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from coreto.cli.launch.role_options import HostOptions, cluster_folder, own_routing_id, required_key, role_address
+from coreto.cli.operate.find_roles import address_of, find_roles, own_broker
 from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
 from coreto.client.chat import NetworkChat
@@ -29,6 +30,7 @@ from coreto.launcher.admin.requests import Endpoints
 from coreto.launcher.config.addresses import BASE_PORT, BROKER, REFERENCE, SERVER_PORTS
 from coreto.launcher.data.folder import DataFolder
 from coreto.net.own_address import LOOPBACK, host_of, is_loopback
+from coreto.net.own_address import port_of as port_of  # noqa: PLC0414 -- part of this module's interface
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.prompt.cluster.server_names import resolve_server
 from coreto.texts import _
@@ -40,6 +42,16 @@ ADDRESS_OPTIONS = ("broker", "reference", "proxy", "proxy_sub")
 SERVER_OPTIONS = ("server", "coordinator")
 """The options that name a server."""
 COORDINATOR_WAIT_SECONDS = 10.0
+CHAT_ROLES = ("broker",), ("proxy", "publish", "reference")
+"""The roles that a prompt needs at once, and later (see `find_roles`)."""
+ROLES_BY_COMMAND: dict[str, tuple[Sequence[str], Sequence[str]]] = {
+    "bot": (("broker",), ()),
+    "pub": (("publish",), ()),
+    "sub": (("proxy",), ()),
+    "admin": (("reference",), ("broker", "publish")),
+    **dict.fromkeys(("members", "promote", "remove"), (("reference", "broker"), ())),
+}
+"""The same for the other commands."""
 
 
 class LocalCluster(NamedTuple):
@@ -63,11 +75,6 @@ def locate_cluster(data: str | None, base_port: int = BASE_PORT) -> LocalCluster
     return LocalCluster(folder, info, "" if is_starting else f"{LOOPBACK}:{base_port}")
 
 
-def port_of(address: str) -> int | None:
-    """Return the port of a TCP address, or None for another transport."""
-    return int(address.rpartition(":")[2]) if address.startswith("tcp://") else None
-
-
 def warn_of_other_cluster(address: str) -> None:
     say(
         _(
@@ -79,13 +86,21 @@ def warn_of_other_cluster(address: str) -> None:
 
 
 def find_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> None:
-    """Set the host, the ports and the key in `options`, unless the user has said where the cluster is."""
-    follow_host(options)
+    """Find the cluster's roles. Set the host, the ports and the key in `options`, unless the user has given them."""
+    options.directory = Directory()
+    if not _use_own_cluster(options, arguments):
+        follow_host(options)
+    if hasattr(options, "join") and options.join is None and (broker := own_broker(options)):
+        options.join = broker.key
+
+
+def _use_own_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> bool:
+    """If the command is meant for the user's own `coreto up`, put its address into `options`, and return True."""
     flags = {argument.partition("=")[0] for argument in arguments}
     is_explicit = bool(flags & {"--host", "--base-port"} or {"CORETO_HOST", "CORETO_BASE_PORT"} & os.environ.keys())
     differs_from_default = (options.host, options.base_port) != (LOOPBACK, BASE_PORT)
     if is_explicit or differs_from_default or any(getattr(options, name, None) for name in ADDRESS_OPTIONS):
-        return
+        return False
     folder, info, other_address = locate_cluster(options.data)
     if info is None or not info["broker"].startswith("tcp://"):
         if "--data" in flags:
@@ -95,25 +110,24 @@ def find_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> None:
                     folder=folder.path,
                 )
             )
-        if other_address:
+        if other_address and own_broker(options) is None:
             warn_of_other_cluster(other_address)
-        return
+        return False
     # If another machine has taken over the lab, use its broker.
     broker = info.get("successor", info)["broker"]
     options.host = host_of(broker)
     options.base_port = port_of(broker)
     if hasattr(options, "join") and options.join is None:
         options.join = required_key(folder.path, info["broker"])
+    return True
 
 
 def follow_host(options: argparse.Namespace) -> None:
-    """If the machine in `--host` runs a server but no broker, replace it with the lab's first machine.
-
-    Also set `options.directory`, so that the command reaches the servers while the first machine is down.
-    """
-    options.directory = Directory()
-    if not any(getattr(options, name, None) for name in ADDRESS_OPTIONS):
-        options.host = first_machine_host(options, options.directory)
+    """Find the roles that the command needs, starting from `--host` (see `find_roles`)."""
+    needed, needed_later = ROLES_BY_COMMAND.get(getattr(options, "command", ""), CHAT_ROLES)
+    if getattr(options, "action", "") == "announce":
+        needed = (*needed, "publish")
+    find_roles(options, needed, needed_later)
 
 
 def runs_broker(options: HostOptions) -> bool:
@@ -151,7 +165,7 @@ def listed_servers(
 ) -> list[ListedServer]:
     """Return the reference's list. If the reference is down, and the user has not asked for a particular one, return
     the servers that answer. Raise `ClientError` if there are none."""
-    reference = role_address(options, options.reference, REFERENCE)
+    reference = address_of(options, "reference")
     if not options.reference and not listening([reference]):
         return _answering_servers(context, options) or ask_list(context, reference, timestamp)
     return ask_list(context, reference, timestamp)

@@ -10,15 +10,15 @@ from typing import Any
 
 import msgspec
 
-from coreto.cli.launch.role_options import cluster_folder, own_routing_id, role_address
+from coreto.cli.launch.role_options import cluster_folder, own_routing_id
 from coreto.cli.operate.find_cluster import live_servers, port_of, resolve_server_options
+from coreto.cli.operate.find_roles import address_of
 from coreto.cli.printing import show
 from coreto.cli.statuses import DONE
 from coreto.client.client import Client
 from coreto.client.errors import UnreachableError
 from coreto.client.membership import Members, Membership
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.folder import DataFolder
 from coreto.net.own_address import has_address
 from coreto.net.sockets import Context, end_context, make_context
@@ -67,8 +67,8 @@ def _with_own_cluster(options: argparse.Namespace, action: Callable[[ControlClie
 
 
 def _ask_broker(context: Context, options: argparse.Namespace, service: str, **data: str) -> dict[str, Any]:
-    broker = role_address(options, None, ports.BROKER)
-    reference = role_address(options, options.reference, ports.REFERENCE)
+    broker = address_of(options, "broker")
+    reference = address_of(options, "reference")
     with Client(
         broker, context=context, name=own_routing_id, reference=reference, directory=options.directory
     ) as client:

@@ -169,6 +169,10 @@ class Dispatch:
         self._register_session_if_due(now)
         self._send_unsent(now)
 
+    def connected_servers(self) -> dict[bytes, str]:
+        """Return the name of each server that gets requests, by its link."""
+        return {link: server.ready.name for link, server in self._servers.by_link.items()}
+
     def on_session_registered(self, link: bytes, message: SessionRegistered, now: float) -> None:
         self._lamport.receive(message.clock)
         # `nonce` repeats the name of the broker that has asked, which may be one from before a restart.

@@ -23,6 +23,7 @@ For example, the cable of a remote broker is pulled, on a fast network:
 
 Clients learn the servers' addresses beforehand: a request periodically asks for the list of servers, which comes with
 its reply. If the client knows the reference, it also queries it at the end of each round, to find new servers.
+From the second round on, it tries a few learners too.
 """
 
 from __future__ import annotations
@@ -55,6 +56,8 @@ PROBE_TIMEOUT = 0.7
 """Seconds for that endpoint to answer the probe."""
 BROKER_PROBE_INTERVAL = 1.0
 """Seconds between two probes of a broker that has failed."""
+LEARNERS_PER_ROUND = 3
+"""Maximum learners that one round of a search tries."""
 
 _DOUBLINGS_MAX = 8
 """Keeps the exponent of the backoff small; `SEARCH_TIMEOUT_MAX` is reached earlier."""
@@ -114,6 +117,8 @@ class EndpointChoice:
         self._is_preferred = is_preferred
         self.server_list = ServerList(cluster="", coordinator="", servers={})
         """The latest list of servers. The driver may replace it with one that another client has learnt."""
+        self.learners: Mapping[str, str] = {}
+        """The addresses of learners, which only the coordinator's lists name. The driver sets this."""
         self._refresh_list_at = -inf
         self._is_broker_new = True
         """Whether the broker has sent no list on its current connection. It may belong to another cluster."""
@@ -287,8 +292,9 @@ class EndpointChoice:
     def _on_candidate_reply(self, server_list: ServerList, *, has_coordinator: bool) -> None:
         """Go on with the search, after the reference or a server of our cluster has answered its probe."""
         old_addresses = self.server_list.servers.values()
+        is_from_learner = self.address not in old_addresses and self.address in self.learners.values()
         self.server_list = server_list
-        if self.address == self._reference:
+        if self.address == self._reference or (is_from_learner and not has_coordinator):
             # The round has tried the old addresses already, so it continues with the new ones only.
             self._untried_addresses = [
                 address for address in self._addresses_by_preference() if address not in old_addresses
@@ -413,6 +419,7 @@ class EndpointChoice:
             self._untried_addresses = self._addresses_by_preference()
             if self._reference:
                 self._untried_addresses.append(self._reference)
+            self._untried_addresses += self._learners_to_try()
         self._connect(self._untried_addresses.pop(0))
         # The reference is reached on the second connection too, so its probe also has the endpoint "server".
         service = "list" if self.address == self._reference else "status"
@@ -420,6 +427,15 @@ class EndpointChoice:
         doublings = min(self._search_rounds - 1, _DOUBLINGS_MAX)
         self._search_at = now + min(SEARCH_TIMEOUT * 2**doublings, SEARCH_TIMEOUT_MAX)
         self._awaits_candidate = True
+
+    def _learners_to_try(self) -> list[str]:
+        """Return a few learners, and other ones in the next round. If all voters have moved, as on a laptop that gets a
+        new address, only a learner can tell us where to."""
+        addresses = [address for address in self.learners.values() if address not in self._untried_addresses]
+        if self._allowed_servers or self._search_rounds == 1 or not addresses:
+            return []
+        first = self._search_rounds * LEARNERS_PER_ROUND % len(addresses)
+        return (addresses[first:] + addresses[:first])[:LEARNERS_PER_ROUND]
 
     def _connect(self, address: str) -> None:
         """Make the driver open the second connection to `address`, or only close it if that is empty."""

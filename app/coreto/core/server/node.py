@@ -167,7 +167,10 @@ class Node:
         self.unfinished = False
         """Whether the driver must call `flush` again immediately."""
         self.roles: dict[str, str] = {}
-        """The addresses of programs other than servers, for clients (see `ServerList`). The driver sets it."""
+        """The addresses of programs other than servers, for clients (see `ServerList`). The driver sets it, and the
+        next two."""
+        self.locations: dict[str, str] = {}
+        self.has_launcher: bool | None = None
 
     def _create_cluster_components(self, context: Context, stored: StoredState, environment: Environment) -> None:
         """Create the components that keep in touch with the other servers, the broker and the reference."""
@@ -626,7 +629,16 @@ class Node:
         learners = {
             learner.name: learner.address for learner in self.membership.learners.values() if learner.name not in voters
         }
-        return write_server_list(self.identity.cluster, self.coordinator_name(), voters, learners, self.roles)
+        return write_server_list(
+            self.identity.cluster,
+            self.coordinator_name(),
+            voters,
+            learners,
+            self.roles,
+            self.locations,
+            has_launcher=self.has_launcher,
+            sender=self.identity.replica,
+        )
 
     # Messages from peers.
 

@@ -33,6 +33,7 @@ from coreto.launcher.config.addresses import BROKER, XSUB
 from coreto.launcher.data.key_file import read_key
 from coreto.launcher.monitoring.notices import awaited_voters_notice
 from coreto.net import cancellation
+from coreto.net.host_names import LOOKUP_SECONDS, numeric_address
 from coreto.net.own_address import own_addresses
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import ClusterKey, is_network_address
@@ -193,7 +194,7 @@ class RemoteJournalClient(JournalClient):
 
     def _exchange(self, request: ControlRequest, wait_ms: int) -> dict[str, Any]:
         """Send a request without a token. `wait_ms` is ignored: the limit is always `INFO_TIMEOUT_MS`."""
-        host, _colon, port = self._address.removeprefix("tcp://").rpartition(":")
+        host, _colon, port = numeric_address(self._address, LOOKUP_SECONDS).removeprefix("tcp://").rpartition(":")
         try:
             # Try a plain TCP connection first, to fail fast if nothing is listening. ZeroMQ would keep retrying.
             socket.create_connection((host, int(port)), INFO_TIMEOUT_MS / 1000).close()
@@ -201,8 +202,9 @@ class RemoteJournalClient(JournalClient):
         except (OSError, AddressError, TimedOutError, msgspec.DecodeError):
             raise UnreachableError(
                 _(
-                    "The journal at {address} is not responding: `coreto up` must be running on that machine, and "
-                    "this port must be open.",
+                    "This command needs the journal of `coreto up`, and nothing is responding at {address}. If "
+                    "`coreto up` is running there, check that the port is open. If the roles run separately, read "
+                    "their terminals instead.",
                     address=self._address,
                 )
             ) from None

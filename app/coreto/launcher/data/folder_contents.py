@@ -63,7 +63,9 @@ def _read_server(path: Path, folder: DataFolder) -> UsableServer | StoreError | 
             with suppress(DamageError, DiskError):
                 # The latest voters in the log, or the initial ones if they never changed.
                 index, config = [(0, identity.initial_config), *store.log.configs()][-1]
-                return UsableServer(identity, config, index, store.was_started(), not store.log.is_blank())
+                return UsableServer(
+                    identity, config, index, store.was_started(), not store.log.is_blank(), store.peer_addresses()
+                )
             # The server repairs a damaged log from its peers at startup.
             return UsableServer(identity, identity.initial_config, was_started=True, has_log=True)
     except StoreError as error:

@@ -45,6 +45,12 @@ class UsableServer(msgspec.Struct, frozen=True):
     """The log index of `config`; 0 for the initial voters."""
     was_started: bool = False
     has_log: bool = False
+    peer_addresses: tuple[str, ...] = ()
+
+    @property
+    def known_addresses(self) -> set[str]:
+        """Where this server and the other voters were last seen, and where they were when they got their votes."""
+        return {*self.peer_addresses, *(voter.address for voter in self.config.voters)} - {""}
 
     @property
     def is_only_voter(self) -> bool:

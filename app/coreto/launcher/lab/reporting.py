@@ -161,11 +161,17 @@ class Reporting(Worker):
     def open(self) -> None:
         # With a cluster key, use the port for programs that have it. Without one, the routing id of the connection
         # proves that the cluster's owner runs this program.
-        journal_address = inner_address(self._address, self._key)
-        connection_name = self._owner.new_peer_id(journal_address) if self._owner and not self._key else b""
-        self._socket = self.listen(
-            connected_socket(self._context, zmq.DEALER, journal_address, key=self._key, routing_id=connection_name)
+        self._link = self.connect("journal", inner_address(self._address, self._key), self._open_socket)
+
+    def _open_socket(self, address: str) -> Socket:
+        connection_name = self._owner.new_peer_id(address) if self._owner and not self._key else b""
+        return self.listen(
+            connected_socket(self._context, zmq.DEALER, address, key=self._key, routing_id=connection_name)
         )
+
+    @property
+    def _socket(self) -> Socket:
+        return self._link.socket
 
     def on_message(self, message: bytes) -> None:
         """Handle a command from `send_command`. Anything other than `_WAKE` is the address of a new first machine,
@@ -175,7 +181,7 @@ class Reporting(Worker):
         self._address = with_host(self._address, message.decode())
         self._clock = RemoteClock()
         self._is_registered = False
-        self.drop(self._socket)
+        self.unlink(self._link)
         self.open()
 
     def deadline(self, now: float) -> float:

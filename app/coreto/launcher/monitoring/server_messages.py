@@ -148,7 +148,7 @@ class ServerMessages:
         if status.get("role") == "learner" and status.get("last") == 0:  # it knows only the cluster's first voters
             return _(
                 "{name} has no data yet, and has been waiting {time} for a coordinator to send it a copy. Type "
-                "/status on the first machine, and check this machine's firewall (ports {ports}). More: `coreto guide "
+                "/status in a chat, and check this machine's firewall (ports {ports}). More: `coreto guide "
                 "lab`.",
                 ports=self._ports,
                 **fields,
@@ -188,8 +188,8 @@ class ServerMessages:
             return [
                 _(
                     "{name} was promoted: it is now one of {total} voters, and each new message must be stored by "
-                    "{majority} of them. Before you disconnect this machine, type /remove {name} in the terminal "
-                    "where `coreto up` is running.",
+                    "{majority} of them. Before you disconnect this machine, type /remove {name} at the teacher's "
+                    "prompt.",
                     name=self._name,
                     total=voter_count,
                     majority=voter_count // 2 + 1,
@@ -209,7 +209,7 @@ class ServerMessages:
             return [
                 _(
                     "{name} does not vote yet: don't wipe any other server until it does. If this machine has a new "
-                    "address, type /promote {name} on the first machine.",
+                    "address, type /promote {name} at the teacher's prompt.",
                     name=self._name,
                 )
             ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from coreto.client.chat import NetworkChat
 from coreto.core.health.state import ClusterState
 from coreto.launcher.config import addresses as ports
 from coreto.net.own_address import host_of
@@ -12,6 +13,12 @@ from coreto.texts import _
 
 def absent_voter_text(session: ChatSession, state: ClusterState, name: str) -> str:
     """Say why a voter is absent, as far as the state shows that, and which command brings it back."""
+    if isinstance(session.chat, NetworkChat) and session.chat.directory.has_separate_roles:
+        return _(
+            "{name} is a voter, but is not responding. If it has exited, start it on its machine with the same command "
+            "as before. Otherwise check that machine's network.",
+            name=name,
+        )
     command = _start_command(session, name)
     if cause := stop_text(state, name):
         advice = _(

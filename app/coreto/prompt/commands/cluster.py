@@ -16,6 +16,7 @@ import msgspec
 from coreto.client.cluster_state import SurveyedServer
 from coreto.client.errors import RefusedError, UnreachableError
 from coreto.client.membership import Members, may_fail
+from coreto.client.refusals import teacher_only
 from coreto.journal.event import Event
 from coreto.journal.event_sentences import LEFT_OUT_REASONS, sentence_for_code
 from coreto.journal.events import ClockRound
@@ -76,6 +77,8 @@ CLOCK_COLUMNS = (
 """The columns of /clocks."""
 BRIEF_CLOCK_COLUMNS = ("name", "offset", "adjustment", "error")
 """The columns of /clocks that a person at a terminal sees, unless `all` is typed."""
+POLLED_CLOCK_COLUMNS = ("name", "time", "offset", "round_trip", "error")
+"""The same for /poll-clock."""
 INDEX_MAX = 2**63 - 1
 """Largest index of the log that a request can carry."""
 LOG_DEFAULT = 20
@@ -217,7 +220,7 @@ def _promote(session: ChatSession, server: str, now: str = "") -> Done:
 
 def _advise_spare_key(session: ChatSession, members: Members) -> None:
     """If the cluster could go on without this machine, advise the teacher to keep the command for a take-over."""
-    if members.has_all_voters and may_fail(members.machines(members.voters)):
+    if session.control is not None and members.has_all_voters and may_fail(members.machines(members.voters)):
         session.notices.add(
             _("The lab can survive losing this machine: type /invite teacher, and save the command it shows.")
         )
@@ -265,7 +268,15 @@ def _clocks(session: ChatSession, detail: str = "") -> Rows:
     browser="watch",
 )
 def _poll_clock(session: ChatSession, server: str = "") -> Rows:
-    return _explain_if_empty(clock_table(session.chat.clocks(server)), session)
+    clocks = session.chat.clocks(server)
+    if not clocks:
+        return _explain_if_empty(clock_table(clocks), session)
+    brief = msgspec.structs.replace(
+        clock_table(clocks, POLLED_CLOCK_COLUMNS),
+        title=_("Each clock, and how far it is ahead of this machine's:"),
+        footer=_("All measurements: /clocks all"),
+    )
+    return msgspec.structs.replace(clock_table(clocks), brief=brief)
 
 
 def _left_out_clocks_footer(journal: JournalClient) -> str:
@@ -312,7 +323,7 @@ def _election(session: ChatSession) -> Done:
         answer = _("The coordinator is {coordinator}.", coordinator=coordinator)
     else:
         answer = no_coordinator_sentence(view)
-    if session.control is None or view.state.service in ("no_quorum", "lost_data", "silent"):  # nobody could win
+    if not session.is_teacher or view.state.service in ("no_quorum", "lost_data", "silent"):  # nobody could win
         return Done(answer)
     return Done(" ".join([answer, _("To ask for an election, type /hold-election.")]))
 
@@ -325,7 +336,7 @@ def _election(session: ChatSession) -> Done:
     browser="teach",
 )
 def _hold_election(session: ChatSession, server: str = "") -> Rows:
-    refuse_if_replaced(session.need_control())
+    _require_teacher(session)
     outcome = session.chat.hold_election(server)
     table = election_table(outcome)
     if outcome.after is None:
@@ -339,9 +350,18 @@ def _hold_election(session: ChatSession, server: str = "") -> Rows:
 def _how_to_see_an_election(session: ChatSession) -> str:
     """Advise killing the coordinator only if the chat survives that."""
     state = session.check_cluster().state
+    if state.spare_count and session.control is None:
+        return _("To see an election, stop the coordinator's program, and watch the other servers' terminals.")
     if state.spare_count:
         return _("To see an election, type /kill coordinator.")
     return _("If you kill the coordinator, the other voters may be unable to elect a new one. See /status.")
+
+
+def _require_teacher(session: ChatSession) -> None:
+    if session.control is not None:
+        refuse_if_replaced(session.control)
+    elif not session.is_teacher:
+        raise ChatError(str(teacher_only(session.chat.address)))
 
 
 def refuse_if_replaced(control: ControlClient) -> None:
@@ -360,12 +380,19 @@ def refuse_if_replaced(control: ControlClient) -> None:
     browser="teach",
 )
 def _announce(session: ChatSession, server: str) -> Done:
+    _require_teacher(session)
+    name, has_subscribers = session.chat.announce(server, _publisher_address(session))
+    return announcement_result(name, has_subscribers=has_subscribers)
+
+
+def _publisher_address(session: ChatSession) -> str:
+    if session.publisher is not None:
+        session.chat.status()  # the reply tells where the proxy is
+        return session.publisher()
     control = session.need_control()
-    refuse_if_replaced(control)
     if any(role.name == "proxy" and role.state != "running" for role in control.in_force().roles):
         raise ChatError(_("The proxy is not running, so nothing was announced: type /restart proxy."))
-    name, has_subscribers = session.chat.announce(server, control.publisher_address())
-    return announcement_result(name, has_subscribers=has_subscribers)
+    return control.publisher_address()
 
 
 # What happened.

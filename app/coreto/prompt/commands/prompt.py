@@ -114,7 +114,7 @@ def _ignore(session: ChatSession, user: str = "") -> Done:
     session.unread_counts.forget(f"@{user}")
     session.save_user()
     reply = _("Messages from {user} are now hidden. To show them again, type /ignore {user}.", user=user)
-    if session.control is not None:  # a teacher who types /mute probably wants to silence the student
+    if session.is_teacher:  # a teacher who types /mute probably wants to silence the student
         reply += " " + _(
             "Everyone else still sees them. To stop {user} from writing, type /class mute {user}.", user=user
         )

@@ -182,8 +182,15 @@ def _try_code(session: ChatSession, user: str, code: str) -> bool:
 def _save_code(session: ChatSession, user: str, code: str) -> None:
     """Remember a code, so that it is never sent as a message, and keep it on disk."""
     session.name_dialogue.codes.add(code)
-    if session.memory is not None:
-        session.memory.keep_code(user, code, _cluster_id(session))
+    if session.memory is not None and (reason := session.memory.keep_code(user, code, _cluster_id(session))):
+        session.notices.add(
+            _(
+                "The code of {user} could not be saved on this machine ({reason}). You will need it to log in again: "
+                "type /protect, and write it down.",
+                user=user,
+                reason=reason,
+            )
+        )
 
 
 def remove_saved_code(session: ChatSession, user: str) -> str:
@@ -261,7 +268,7 @@ def protect(session: ChatSession) -> Done:
     try:
         code = chat.protect(user)
     except RefusedError as refusal:
-        if refusal.rule != "name_protected" or session.control is None:
+        if refusal.rule != "name_protected" or not session.is_teacher:
             raise
         return Done(_("{user} was protected in another window. For a new code, type /class code {user}.", user=user))
     _save_code(session, user, code)
@@ -269,7 +276,7 @@ def protect(session: ChatSession) -> Done:
     if was_protected or not session.name_dialogue.is_with_person:
         result = _projector_warning(session, "/protect") or _show_code(session, user, code)
         return _ask_to_confirm(session, user, code) if user in chat.admitted_names() else result
-    if session.control is None:  # the teacher's window may be on a projector
+    if not session.is_teacher:  # the teacher's window may be on a projector
         _show_code(session, user, code)
         return Done(
             _(
@@ -313,7 +320,7 @@ def renew_code(session: ChatSession, user: str) -> Done:
 def _would_leave_code(session: ChatSession, next_user: str) -> bool:
     """Whether another login would leave a student's code on this machine. The teacher's machine needs no codes, and a
     script keeps its own."""
-    is_student = session.name_dialogue.is_with_person and session.control is None
+    is_student = session.name_dialogue.is_with_person and not session.is_teacher
     return is_student and session.user not in ("", next_user) and bool(session.chat.codes.of(session.user))
 
 
@@ -369,7 +376,7 @@ def _may_show_private_text(session: ChatSession) -> bool:
 def forget_code(session: ChatSession, user: str, code: str) -> None:
     """Stop using a name's code. Show it one last time, unless this window may be on a projector."""
     session.chat.codes.forget(user)
-    if code and session.name_dialogue.is_with_person and session.control is None:
+    if code and session.name_dialogue.is_with_person and not session.is_teacher:
         _put_in_banner(session, _("Write down your code, since this machine no longer stores it: {code}", code=code))
 
 
@@ -383,7 +390,7 @@ def _projector_warning(session: ChatSession, line: str) -> Done | None:
     """In the teacher's window, return a question before `line` shows a code. Return None if the code may be shown."""
     dialogue = session.name_dialogue
     # `command_to_confirm` equals `line` when a yes executes that line for the second time.
-    if session.control is None or not session.can_ask or dialogue.command_to_confirm == line:
+    if not session.is_teacher or not session.can_ask or dialogue.command_to_confirm == line:
         dialogue.command_to_confirm = ""
         return None
     session.pending_command = dialogue.command_to_confirm = line

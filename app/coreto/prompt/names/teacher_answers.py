@@ -10,10 +10,11 @@ options:
 
 from __future__ import annotations
 
+from coreto.client.refusals import teacher_only
 from coreto.output.results import Column, Done, Rows
 from coreto.prompt.errors import ChatError
 from coreto.prompt.session import ChatSession
-from coreto.texts import SENTENCES, _
+from coreto.texts import _
 
 
 def list_requests(session: ChatSession) -> Done | Rows:
@@ -21,7 +22,7 @@ def list_requests(session: ChatSession) -> Done | Rows:
     if not status.get("requested"):
         return Done(_("There are no pending name requests."))
     if "requests" not in status:
-        raise ChatError(_(SENTENCES["teacher_only"]))
+        raise ChatError(str(teacher_only(session.chat.address)))
     labels = {"user": _("user"), "digits": _("digits"), "machine": _("machine"), "contested": _("contested")}
     requests = [{**request, "digits": str(request["digits"])} for request in status["requests"]]
     rows = tuple(tuple(request[key] for key in labels) for request in requests)

@@ -1,0 +1,39 @@
+"""Which address a client uses for a role that it didn't find at the usual one."""
+
+import pytest
+
+from coreto.client.directory import Directory
+from coreto.wire.server_list import ServerList
+
+USUAL = "tcp://10.0.0.1:5558"
+
+
+def directory_with(locations, *, absent=("proxy",), has_broker_at_host=True, has_launcher=False):
+    directory = Directory(ServerList("ours", "s1", {"s1": "x"}, locations=locations, has_launcher=has_launcher))
+    directory.absent_roles, directory.has_broker_at_host = set(absent), has_broker_at_host
+    return directory
+
+
+@pytest.mark.parametrize(
+    ("locations", "expected"),
+    [
+        ({"broker": "tcp://10.0.0.1:5555", "proxy": "tcp://10.0.0.3:5558"}, "tcp://10.0.0.3:5558"),
+        ({"broker": "tcp://172.17.0.2:5555", "proxy": "tcp://172.17.0.2:7000"}, "tcp://10.0.0.1:7000"),
+        ({"proxy": "tcp://127.0.0.1:5558"}, USUAL),
+        ({"proxy": "inproc://xpub"}, USUAL),
+        ({}, USUAL),
+    ],
+    ids=["another machine", "behind the broker's forwarded ports", "the server's loopback", "inproc", "not listed"],
+)
+def test_absent_role_is_looked_for_where_the_servers_use_it(locations, expected):
+    assert directory_with(locations).address_of("proxy", USUAL) == expected
+
+
+def test_explicit_or_answering_address_wins_over_the_servers_list():
+    assert directory_with({"proxy": "tcp://10.0.0.3:5558"}, absent=()).address_of("proxy", USUAL) == USUAL
+
+
+@pytest.mark.parametrize(("has_launcher", "is_unlocated"), [(None, True), (True, False), (False, False)])
+def test_reference_is_unlocated_only_if_the_servers_are_too_old_to_say_where_it_is(has_launcher, is_unlocated):
+    directory = directory_with({}, absent=("reference",), has_launcher=has_launcher)
+    assert directory.is_unlocated("reference") == is_unlocated

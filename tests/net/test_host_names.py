@@ -1,0 +1,108 @@
+"""Host names are looked up beside ZeroMQ, and followed to new addresses."""
+
+import socket
+import threading
+
+import pytest
+import zmq
+
+from coreto.client.connections import Connection
+from coreto.net import host_names
+from coreto.net.host_names import NOWHERE, look_up, numeric_address
+from coreto.net.sockets import connected_socket
+from coreto.net.worker import Worker
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.processes
+
+
+class Names:
+    """Stands in for the system's resolver."""
+
+    def __init__(self):
+        self.addresses, self.lookups, self.is_answering = ["127.0.0.1"], 0, threading.Event()
+        self.is_answering.set()
+
+    def getaddrinfo(self, *_question):
+        self.lookups += 1
+        self.is_answering.wait(30)
+        if not self.addresses:
+            raise socket.gaierror(socket.EAI_AGAIN, "no answer")
+        return [(0, 0, 0, "", (address, 0)) for address in self.addresses]
+
+    def are_asked_again(self):
+        count = self.lookups + 2
+        wait_until(lambda: look_up("lab-01") is not None and self.lookups >= count, "two more lookups")
+
+
+@pytest.fixture
+def names(monkeypatch):
+    resolver = Names()
+    monkeypatch.setattr(socket, "getaddrinfo", resolver.getaddrinfo)
+    monkeypatch.setattr(host_names, "REFRESH_SECONDS", 0.01)
+    host_names.forget_names()
+    yield resolver
+    resolver.is_answering.set()
+    host_names.forget_names()
+
+
+@pytest.mark.parametrize("address", ["tcp://10.0.0.1:5555", "inproc://broker", "tcp://*:5555", "tcp://lab-01:port"])
+def test_address_without_a_host_name_is_unchanged_and_not_looked_up(names, address):
+    assert (numeric_address(address), names.lookups) == (address, 0)
+
+
+def test_name_without_an_answer_yet_leads_nowhere_and_starts_only_one_lookup(names):
+    names.is_answering.clear()
+    assert {numeric_address("tcp://lab-01:5555") for _ in range(100)} == {NOWHERE}
+    names.is_answering.set()
+    assert numeric_address("tcp://lab-01:5555", wait=30) == "tcp://127.0.0.1:5555"
+    assert names.lookups <= 2
+
+
+@pytest.mark.parametrize("later", [[], ["10.0.0.2", "127.0.0.1"]], ids=["failed lookups", "rotated addresses"])
+def test_address_in_use_is_kept_unless_the_name_has_left_it(names, later):
+    assert look_up("lab-01", wait=30) == "127.0.0.1"
+    names.addresses = later
+    names.are_asked_again()
+    assert look_up("lab-01") == "127.0.0.1"
+
+
+def test_many_dead_names_take_a_limited_number_of_threads(names):
+    names.is_answering.clear()
+    for number in range(10 * host_names.NAMES_MAX):
+        look_up(f"lab-{number}")
+    assert len([one for one in threading.enumerate() if one.name == "coreto-lookup"]) <= host_names.LOOKUPS_MAX
+
+
+class Greeter(Worker):
+    def __init__(self, context, address):
+        super().__init__("greeter", context)
+        self._address = address
+
+    def open(self):
+        self._link = self.connect("peer", self._address, self._open_socket)
+
+    def _open_socket(self, address):
+        return self.close_on_stop(connected_socket(self._context, zmq.DEALER, address))
+
+    def turn(self, ready, now):
+        self._link.send(b"hello")
+
+
+def test_link_and_client_connection_follow_a_name_to_its_new_address(names, context):
+    names.is_answering.clear()
+    with context.socket(zmq.ROUTER) as peer:
+        address = f"tcp://lab-01:{peer.bind_to_random_port('tcp://127.0.0.1')}"
+        greeter = Greeter(context, address)
+        greeter.start()  # although the lookup hangs
+        connection = Connection(context, zmq.DEALER, address, zmq.EVENT_CONNECTED)
+        try:
+            assert not connection.has_moved()
+            names.addresses = ["127.0.0.1"]
+            names.is_answering.set()
+            assert peer.poll(30_000)
+            assert connection.has_moved()
+        finally:
+            connection.close()
+            greeter.stop()
+            greeter.join()
