@@ -28,6 +28,9 @@ SEEDS_MAX = 24
 ONCE_FAILED = (
     "lab, blank_disk s1, backup lab-01, reimage lab-02 new-address, promote lab-02, erase, restore",
     "lab, new_addresses_overnight, advice, reimage lab-01 same-address, new_addresses_overnight",
+    "lab, shared_home lab-02 backup, shared_home lab-01 start, clone lab-02, clone lab-01",
+    "lab, bad_names dead, late_network lab-02, late_network lab-01",
+    "roles 1 2 3, names dead, kill_role proxy, kill lab-01, start_server lab-01",
 )
 
 

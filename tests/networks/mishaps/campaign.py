@@ -5,6 +5,7 @@ PROGRAM=FILE tests another build of Coreto, and PYTHONPATH=CHECKOUT/app another 
 
 import argparse
 import json
+import random
 import subprocess
 import sys
 import tempfile
@@ -51,7 +52,10 @@ def replay(folder, plan, seed="replay"):
 
 
 def generate(folder, seed, steps=STEPS, placeholder=ANY_STEP):
-    return replay(folder, ["lab" if seed % 4 else "laptop", *[placeholder] * steps], seed)
+    beginning = "lab" if seed % 4 else "laptop"
+    if seed % 5 == 4 and placeholder != OUTAGE_STEP:
+        beginning = " ".join(["roles", *random.Random(seed).choices("123", k=3)])
+    return replay(folder, [beginning, *[placeholder] * steps], seed)
 
 
 def shorten(failure, run_all):

@@ -13,7 +13,7 @@ import subprocess
 import tempfile
 import termios
 import time
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 import zmq
@@ -89,16 +89,20 @@ class Machine:
         namespace = self._hosts.command(self._host)[-1]
         return start_process(namespace, self.home, words, (os.ttyname(self._terminal), output, errors))
 
-    def run(self, *words):
+    def start_beside(self, *words):
+        """Start a further program, whose output joins the machine's screen."""
+        return self._spawn(words, self._screen.with_suffix(f".{words[0]}"), self._screen)
+
+    def run(self, *words, checks_files=True):
         """Run a command on stopped servers, and agree if it asks. Return whether it succeeded, and what it printed."""
-        before, output = self.fingerprint(), self._screen.with_suffix(".out")
+        before, output = checks_files and self.fingerprint(), self._screen.with_suffix(".out")
         process = self._spawn(words, output, output)
         os.write(self._keyboard, f"{words[0]}\n".encode())
         process.join(SECONDS)
         said = " ".join(output.read_text().split())
         self.note(f"  # {said}")
         require(process.exitcode in (0, 1), "no hang" if process.is_alive() else "no crash", said)
-        if process.exitcode:
+        if process.exitcode and checks_files:
             self.require_unchanged(before)
         return process.exitcode == 0, said
 
@@ -266,6 +270,14 @@ class Machine:
         self.note(f"$ tc qdisc {words}")
         subprocess.run([*self._hosts.command(self._host), "tc", "qdisc", *words.split()], check=True)
         self.is_slow = is_slow
+
+    @contextmanager
+    def offline(self):
+        self.note(": the network is not up yet")
+        self._hosts.end_lease(self._host)
+        yield
+        self.note(": the network comes up")
+        self._hosts.readdress(self._host, 10 * (self.leases % 24))
 
     def readdress(self):
         self.leases += 1

@@ -32,6 +32,9 @@ class Model:
         self.notice_seconds = NOTICE_SECONDS
         self.false_statements = []
         """What the screens have said wrongly. The lab goes on, so that one such statement hides no other."""
+        self.names = None
+        """The machines' `NameServer`."""
+        self.has_separate_roles = False
         self.is_cut = False
         """Whether a firewall or an injected fault is in force."""
         self._numbers = itertools.count(1)
@@ -55,7 +58,7 @@ class Model:
 
     @property
     def has_teacher(self):
-        return self.first is not None and self.first.runs
+        return self.first is not None and self.first.runs and not self.has_separate_roles
 
     def servers_on(self, machine):
         return {name for name, place in self.places.items() if place is machine}

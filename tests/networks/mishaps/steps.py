@@ -30,7 +30,7 @@ FAULT_SECONDS = 12.0
 """A fault that a step ends by itself lasts at least this long: longer than any silence that Coreto overlooks."""
 SAME_TARGET = 0.7
 """The probability that a step keeps a target of the previous one, if it can."""
-SLOW_STEPS = ("lose_majority", "copy_folder", "repeat", "delay", "firewall", "inject")
+SLOW_STEPS = ("lose_majority", "copy_folder", "repeat", "delay", "firewall", "inject", "bad_names", "late_network")
 """The steps that can take half a minute each. `scripts/mishaps` draws them, and the test of every commit does not."""
 OUTAGE_STEPS = ("firewall", "inject", "stop", "kill", "start", "advice", "write", "new_address")
 
@@ -281,7 +281,7 @@ def _machines_for_a_copy(lab):
 
 @step(1, _machines_for_a_copy)
 def copy_folder(lab, name):
-    """Copy the first machine's data folder, and run both. The machine that is then replaced leaves the lab."""
+    """Copy the first machine's data folder, and run both. The one that is refused or replaced leaves the lab."""
     make_whole(lab)
     if name not in _machines_for_a_copy(lab):
         return
@@ -294,7 +294,8 @@ def copy_folder(lab, name):
     original.start()
 
     def replaced_machines():
-        return [machine for machine in (original, copy) if "has replaced this machine" in machine.unread]
+        pattern = "has replaced this machine|is already running on the machine"
+        return [machine for machine in (original, copy) if re.search(pattern, machine.unread)]
 
     losers = eventually(replaced_machines, SECONDS / 3)
     # Without its own server, the original finds no other server, and so never meets the copy.
