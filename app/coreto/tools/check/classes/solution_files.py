@@ -79,7 +79,7 @@ class ClassFile(NamedTuple):
     path_in_download: Path | None = None
     upload: Upload | None = None
     data: bytes | None = None
-    """The content of a small file that isn't code."""
+    """The content of a small text file that isn't code."""
     project_files: ProjectFiles = NO_FILES
     """For a solution's scratch folder. `solution_roster` fills this in."""
 
@@ -229,10 +229,12 @@ def _read_folder(folder: Path, name: Path, nesting: int) -> list[ClassFile]:
 
 
 def _small_content(path: Path) -> bytes | None:
+    """A class's files all stay in memory, so leave out binary ones, which no node can read."""
     try:
-        return path.read_bytes() if is_small_file(path) else None
+        content = path.read_bytes() if is_small_file(path) else None
     except OSError:
         return None
+    return None if content and b"\0" in content else content
 
 
 def _unused_folder(folder: Path, name: Path) -> ClassFile:
