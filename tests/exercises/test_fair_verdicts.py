@@ -13,10 +13,14 @@ import pytest
 from coreto import assert_passes
 from coreto.cli import main
 from coreto.exercises.class_download import uploads_in
+from coreto.exercises.our_files import OurFiles
 from coreto.exercises.project_files import COPIES_MAX, FILE_BYTES_MAX, project_files_on_disk
 from coreto.exercises.search import Search
 from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.trace import FailureError
+from coreto.teaching.manual import documents
+from coreto.tools.check.classes.solution_files import read_class
+from coreto.tools.check.classes.solution_roster import roster
 from coreto.tools.check.classes.solution_verdicts import CANDIDATES_MAX
 from tests.exercises.layouts import write, zipped
 from tests.support.exercises import edited
@@ -309,3 +313,10 @@ def test_canvas_name_is_split_into_student_id_and_file(name, parts):
 def test_numbered_upload_replaces_another_only_if_canvas_numbered_it(first, second, is_replaced):
     older, newer = canvas_uploads(f"ana_5101_90010_{first}", f"ana_5101_90011_{second}")
     assert (older.is_replaced, older.name == newer.name, newer.is_replaced) == (is_replaced, is_replaced, False)
+
+
+def test_class_named_from_a_sibling_folder_copies_nothing_outside_the_scratch_folder(monkeypatch):
+    write(".", {"class/ana/mine.py": RIGHT, "class/ana/logging.conf": "x", "elsewhere/notes.txt": ""})
+    monkeypatch.chdir("elsewhere")
+    entries = roster(read_class(["../class/ana"]), OurFiles(documents()))
+    assert [entry.file.project_files for entry in entries if entry.file] == [{Path("logging.conf"): b"x"}]

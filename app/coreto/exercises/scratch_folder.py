@@ -27,6 +27,8 @@ def new_scratch_folder(files: ProjectFiles = NO_FILES) -> TemporaryDirectory[str
 
     scratch = TemporaryDirectory(prefix="coreto-solution-", ignore_cleanup_errors=True)
     for name, content in files.items():
+        assert not name.is_absolute(), name
+        assert ".." not in name.parts, name
         path = Path(scratch.name, name)
         with suppress(OSError):  # for example, a name that this file system doesn't allow
             (path if content is None else path.parent).mkdir(parents=True, exist_ok=True)

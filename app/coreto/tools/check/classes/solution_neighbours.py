@@ -24,6 +24,8 @@ class Neighbours:
 
     def __init__(self, files_by_root: dict[Path, list[ClassFile]]) -> None:
         self._roots = files_by_root.keys()
+        self._outside = {folder for root in files_by_root for folder in root.parents}
+        """The folders above the command's arguments. A path from one of them may begin with `..`."""
         self._below: dict[Path, list[ClassFile]] = defaultdict(list)
         for files in files_by_root.values():
             for file in files:
@@ -41,7 +43,7 @@ class Neighbours:
 
         if solution.name in self._roots and is_own(solution.name.parent):
             return project_files_on_disk(solution.name, solution.source)
-        folders = list(takewhile(is_own, solution.name.parents))
+        folders = list(takewhile(lambda folder: folder not in self._outside and is_own(folder), solution.name.parents))
         files = self._below[folders[-1]] if folders else []
         contents = {file.name: file.data for file in files if file.data is not None or file.content is Content.FOLDER}
         return project_files(
