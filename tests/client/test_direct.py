@@ -122,7 +122,7 @@ def test_malformed_reply_is_a_protocol_error(context):
         assert echo.poll(30_000)
         echo.recv()
         echo.send(b"World")
-        with pytest.raises(ProtocolError, match="can't be read: .* got 'World'"):
+        with pytest.raises(ProtocolError, match=r"can't be read: .* got 'World'"):
             answer.result()
 
 

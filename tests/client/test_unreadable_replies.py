@@ -42,6 +42,13 @@ def test_requests_succeed_behind_a_broker_with_one_good_server(servers):
         assert client.channels() == ["geral"]
 
 
+def test_bot_explains_an_unreadable_reply_once_and_goes_on(run_cli):
+    with StudentSystem(BROKEN_PUBLISH) as system:
+        done = run_cli("bot", "--broker", system.address, "--messages", 3, "--rate", 100)
+    assert " ".join(done.stderr.split()).count("got 'OK'") == 1
+    assert system.receivers_of("publish") == [0, 0, 0]
+
+
 def test_read_with_only_unreadable_replies_is_a_protocol_error():
     with StudentSystem(BROKEN) as system, Client(system.address) as client:
         with pytest.raises(ProtocolError, match="got 'OK'") as caught:

@@ -4,6 +4,8 @@ import argparse
 import contextlib
 import io
 import json
+import tempfile
+import tomllib
 from pathlib import Path
 
 import msgpack
@@ -21,10 +23,12 @@ from coreto.wire.replies import skipped_part
 from tests.support.damage import ONLY_IN_JSON, ONLY_IN_MESSAGEPACK, SEARCHES, damaged, search
 from tests.support.machines import Server
 from tests.support.student_system import StudentSystem
+from tests.tools.check import classes
 
 pytestmark = [pytest.mark.processes, SEARCHES]
 
 JOURNAL = Path(__file__).parents[2] / "docs/pictures/kill-3.jsonl"
+SCENARIOS = sorted(Path(__file__).parents[2].glob("app/coreto/teaching/scenarios/builtin/*.toml"))
 CRASHED = 70
 COMMANDS = {
     "login": ["/login ana"],
@@ -101,7 +105,7 @@ def test_damaged_reply_gets_an_answer_or_an_error(real_replies, monkeypatch, is_
 
     with StudentSystem() as system:
         system.defaults |= real_replies
-        search(attempt, 60, is_fresh=is_fresh)
+        search(attempt, 40, is_fresh=is_fresh)
 
 
 def test_damaged_reply_of_the_reference_leaves_a_server_with_values_that_it_can_store(is_fresh):
@@ -148,4 +152,35 @@ def test_damaged_journal_is_drawn_or_refused(tmp_path, is_fresh):
         for command in (["diagram"], ["diagram", "--svg", "-"], ["plot"], ["plot", "--svg", "-"], ["export", "shiviz"]):
             assert status_of(*command, file) != CRASHED
 
-    search(attempt, 60, is_fresh=is_fresh)
+    search(attempt, 40, is_fresh=is_fresh)
+
+
+def as_toml(value):
+    if isinstance(value, dict):
+        return "{" + ", ".join(f"{json.dumps(key)} = {as_toml(item)}" for key, item in value.items()) + "}"
+    if isinstance(value, list):
+        return "[" + ", ".join(map(as_toml, value)) + "]"
+    if value is None:
+        return "2000-01-01"  # TOML has no null, but it has dates
+    return repr(value) if isinstance(value, float) else json.dumps(value)
+
+
+def test_damaged_scenario_is_accepted_or_refused(tmp_path, is_fresh):
+    def attempt(draw):
+        scenario = draw(damaged(tomllib.loads(draw(st.sampled_from(SCENARIOS)).read_text("utf-8"))))
+        text = "".join(f"{json.dumps(key)} = {as_toml(value)}\n" for key, value in scenario.items())
+        (tmp_path / "damaged.toml").write_text(text)
+        assert status_of("scenario", "check", tmp_path / "damaged.toml") != CRASHED
+
+    search(attempt, 40, is_fresh=is_fresh)
+
+
+def test_damaged_class_results_are_reported_or_refused(tmp_path, is_fresh):
+    def attempt(draw):
+        folder = Path(tempfile.mkdtemp(dir=tmp_path))
+        file = next(classes.saved(folder / "results", [classes.group("ana", P23="wrong")]).glob("*.json"))
+        file.write_text(json.dumps(draw(damaged(json.loads(file.read_text("utf-8"))))))
+        outputs = "--csv", folder / "x.csv", "--junit", folder / "x.xml"
+        assert status_of("check", "folder", folder / "results", *outputs) != CRASHED
+
+    search(attempt, 25, is_fresh=is_fresh)

@@ -8,7 +8,7 @@ import threading
 from collections.abc import Collection, Sequence
 
 from coreto.client.client import Client
-from coreto.client.errors import ClientError, RefusedError
+from coreto.client.errors import ClientError, ProtocolError, RefusedError
 from coreto.client.refusals import translated_refusal
 from coreto.net import cancellation
 from coreto.texts import _
@@ -71,6 +71,8 @@ class Bot:
         self.failed = 0
         self.last_error: ClientError | None = None
         """Why the latest message failed; None if it was stored."""
+        self.protocol_error: ProtocolError | None = None
+        """The latest unreadable reply to a message."""
 
     def run(self) -> None:
         """Publish messages until `stop` is called or all messages are sent. If a message fails, count it and continue
@@ -86,6 +88,8 @@ class Bot:
             except ClientError as error:
                 self.failed += 1
                 self.last_error = error
+                if isinstance(error, ProtocolError):
+                    self.protocol_error = error
             self._stop.wait(self._interval)
 
     def stop(self) -> None:

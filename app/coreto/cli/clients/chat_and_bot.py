@@ -148,6 +148,7 @@ def _wait_for_bots(
     bot_ended: stop_request.StoppableEvent,
 ) -> None:
     running = list(runners)
+    has_explained_reply = False
     while running:
         bot_ended.wait(PROGRESS_SECONDS)
         bot_ended.clear()
@@ -156,6 +157,12 @@ def _wait_for_bots(
             if ended_runner.error is not None:
                 progress_line.clear()
                 ended_runner.print_error()
+        # A bot goes on after a failed message, but the author of a broken server needs to see the cause.
+        errors = [runner.bot.protocol_error for runner in runners if runner.bot.protocol_error]
+        if errors and not has_explained_reply:
+            has_explained_reply = True
+            progress_line.clear()
+            say(str(errors[0]))
         if messages is not None:
             done = sum(_sent_and_failed(runners))
             total = messages * len(runners)
