@@ -21,6 +21,7 @@ class Teacher(Model):
         self.needless_advice = set()
         self.backup = None
         """The machine and the folder of the latest backup, and the texts that it has."""
+        self._unconfirmed_voters = None
         self._folders = itertools.count(1)
 
     def new_folder(self, word):
@@ -79,8 +80,12 @@ class Teacher(Model):
             # A step may be refused; at the end, `insist` requires the change. Only a refusal promises no effect.
             # Exempt by protocol.md: "it may or may not have been stored"
             is_refusal = answer.get("code") in ("refused", "no_coordinator", "no_quorum", "bad_request")
-            if not is_refusal and eventually(lambda: self._has_voters(wanted), SETTLE_SECONDS):
+            if not is_refusal:
+                self._unconfirmed_voters = wanted
+            # An unconfirmed change may take effect so late that its repetition is refused as needless.
+            if wanted == self._unconfirmed_voters and eventually(lambda: self._has_voters(wanted), SETTLE_SECONDS):
                 self.voters = wanted
+                return True
             return False
         self.voters = wanted
 
