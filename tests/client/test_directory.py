@@ -1,8 +1,11 @@
 """Which address a client uses for a role that it didn't find at the usual one."""
 
+import time
+
 import pytest
 
 from coreto.client.directory import Directory
+from coreto.net.host_names import forget_names
 from coreto.wire.server_list import ServerList
 
 USUAL = "tcp://10.0.0.1:5558"
@@ -37,3 +40,19 @@ def test_explicit_or_answering_address_wins_over_the_servers_list():
 def test_reference_is_unlocated_only_if_the_servers_are_too_old_to_say_where_it_is(has_launcher, is_unlocated):
     directory = directory_with({}, absent=("reference",), has_launcher=has_launcher)
     assert directory.is_unlocated("reference") == is_unlocated
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize(("answer", "expected"), [("10.0.0.3", "tcp://proxy:5558"), ("", USUAL)])
+def test_listed_host_name_is_used_once_it_resolves_here(monkeypatch, answer, expected):
+    def slow_lookup(*_question):
+        time.sleep(0.2)
+        return [(0, 0, 0, "", (answer, 0))] if answer else []
+
+    monkeypatch.setattr("socket.getaddrinfo", slow_lookup)
+    forget_names()
+    directory = directory_with({"proxy": "tcp://proxy:5558"})
+    directory.wait_for_names()
+    address = directory.address_of("proxy", USUAL)
+    forget_names()
+    assert address == expected

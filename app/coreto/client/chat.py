@@ -230,6 +230,7 @@ class NetworkChat(Client):
         return self.directory.address_of("broker", self.address)
 
     def _request_server_list(self, timeout_ms: int) -> list[dict[str, Any]]:
+        self.directory.wait_for_names()
         reference = self.directory.address_of("reference", self._reference)
         timeout_ms = self.directory.extended_timeout_ms(timeout_ms)
         data = ask_reference(self._context, reference, "list", self._timestamp, timeout_ms)
@@ -346,6 +347,7 @@ class NetworkChat(Client):
             sent_at = time.perf_counter()
             first_answer = Answer(self._first_status(), sent_at, time.perf_counter())
         directory = self.directory
+        directory.wait_for_names()
         check = ClusterCheck(
             time.monotonic(),
             directory.latest,

@@ -38,6 +38,8 @@ SILENT_SECONDS = 3.5
 """Maximum wait for a connection while no address has accepted or refused one, because the network may be slow."""
 UNLISTED_TIMEOUT_MS = 300
 """Like `SERVER_TIMEOUT_MS`, for a server that the reference does not list. Short, because most of those are down."""
+NAME_SECONDS = 3.0
+"""Maximum wait for the address behind a host name in a list of servers."""
 ROUNDS_MAX = 3
 """Rounds of requests that `ask_servers` needs to find every server: the first server names the coordinator, the
 coordinator names the learners, and the learners answer in the third round."""
@@ -110,6 +112,13 @@ class Directory:
             return with_host(listed_address, host_of(original_address))
         return listed_address
 
+    def wait_for_names(self) -> None:
+        """Wait for the first lookup of the host names that `address_of` needs. That method never waits itself."""
+        hosts = [host_of(address) for role in self.absent_roles if port_of(address := self._listed_address(role))]
+        for wait in (0.0, NAME_SECONDS):  # the first pass starts all lookups
+            for host in hosts:
+                look_up(host, wait)
+
     def _listed_address(self, role: str) -> str:
         """Return where the servers say that a role is, or an empty string."""
         server_list = self.latest
@@ -138,6 +147,7 @@ class Directory:
         """Get a list of servers from the servers or the broker at these addresses."""
         for reply in self._ask_status(context, seeds):
             self._store_server_list(reply)
+        self.wait_for_names()
 
     def ask_servers(self, context: Context, seeds: Sequence[str] = ()) -> list[ListedServer]:
         """Return the servers that answer, in order of rank, without the help of the reference.

@@ -40,6 +40,7 @@ Windows takes seconds to refuse."""
 def address_of(options: argparse.Namespace, role: str) -> str:
     """Return where a role is, as far as `find_roles` has found out."""
     directory: Directory = options.directory
+    directory.wait_for_names()
     return _given_address(options, role) or directory.address_of(role, first_address(options, role))
 
 
