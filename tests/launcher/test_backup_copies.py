@@ -93,5 +93,10 @@ def test_backup_fills_an_empty_mount_point_without_replacing_it(tmp_path):
     inode = mount_point.stat().st_ino
     back_up(cluster_with_logs(tmp_path / "data", (3, 3, 3)), mount_point, quiet)
     assert mount_point.stat().st_ino == inode
-    assert sorted(entry.name for entry in mount_point.iterdir()) == ["backup.json", "lost+found", "servers"]
+    assert sorted(entry.name for entry in mount_point.iterdir()) == [
+        "SHA256SUMS",
+        "backup.json",
+        "lost+found",
+        "servers",
+    ]
     assert restore(mount_point, tmp_path / "new", quiet)[1] == 3

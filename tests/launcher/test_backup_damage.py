@@ -1,6 +1,5 @@
 """No damage in a backup is restored silently, and none hides an intact copy."""
 
-import json
 import random
 import shutil
 import sqlite3
@@ -69,14 +68,6 @@ def restored(backup):
     return last, tables, " ".join(notices)
 
 
-def remove_checksums(backup):
-    """Make it a backup of 0.13.0."""
-    manifest = json.loads((backup / "backup.json").read_bytes())
-    for part in (manifest, *manifest["servers"]):
-        del part["checksum"]
-    (backup / "backup.json").write_text(json.dumps(manifest))
-
-
 @pytest.mark.parametrize("count", [10, pytest.param(300, marks=MANY)])
 def test_flipped_bit_in_one_copy_is_reported_and_another_copy_is_restored(backup, count):
     *expected, no_notices = restored(backup)
@@ -92,13 +83,14 @@ def test_flipped_bit_in_one_copy_is_reported_and_another_copy_is_restored(backup
         assert str(file) in notices, bit
 
 
-@pytest.mark.parametrize("step", [397, pytest.param(7, marks=MANY)])
-def test_flipped_bit_in_the_manifest_does_not_change_what_is_restored(backup, step):
+@pytest.mark.parametrize("name", ["backup.json", "SHA256SUMS"])
+@pytest.mark.parametrize("step", [797, pytest.param(19, marks=MANY)])
+def test_flipped_bit_beside_the_copies_does_not_change_what_is_restored(backup, step, name):
     *expected, _notices = restored(backup)
-    content = (backup / "backup.json").read_bytes()
+    content = (backup / name).read_bytes()
     format_bit = 8 * content.index(b"1") + 1
     for bit in [format_bit, *range(0, 8 * len(content), step)]:
-        (backup / "backup.json").write_bytes(flipped(content, bit))
+        (backup / name).write_bytes(flipped(content, bit))
         assert list(restored(backup)[:2]) == expected, bit
 
 
@@ -112,7 +104,7 @@ def test_damaged_manifest_with_a_minority_of_copies_warns_about_lost_messages(ba
 
 
 def test_damaged_table_in_a_backup_without_checksums_is_found(backup):
-    remove_checksums(backup)
+    (backup / "SHA256SUMS").unlink()
     *expected, no_notices = restored(backup)
     damage_table(best_file(backup))
     *result, notices = restored(backup)

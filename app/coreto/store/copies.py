@@ -120,7 +120,7 @@ def discard_doubtful_tables(folder: Path) -> None:
 def file_checksum(file: Path) -> str:
     """Return a hash of all bytes in a file that this process doesn't have open. Raise `OSError` if it can't be read."""
     with file.open("rb") as reader:
-        return hashlib.file_digest(reader, lambda: hashlib.blake2b(digest_size=16)).hexdigest()
+        return hashlib.file_digest(reader, "sha256").hexdigest()
 
 
 def copy_file(source: Path, target: Path, progress: Progress) -> None:

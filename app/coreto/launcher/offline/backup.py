@@ -5,7 +5,8 @@ All acknowledged writes are on the disks of a majority, and the best log of any 
 the majority may be on other machines. There the backup succeeds, and `absent_voters` names the voters that may have
 later writes.
 
-    backup.json          the kind of backup, the end of each log, and checksums; a partial backup has none
+    backup.json          the kind of backup, and the end of each log; a partial backup has none
+    SHA256SUMS           the hashes of the other files
     servers/s1/server.db …
 
 A restored folder is a new cluster, which begins with the best intact log. `store.copies` explains why it must be a
@@ -36,9 +37,12 @@ from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.ownership import is_system_file
 from coreto.launcher.offline.backup_copies import choose_copy
 from coreto.launcher.offline.backup_manifest import (
+    CHECKSUMS,
     FORMAT,
     BackedUpServer,
     Manifest,
+    list_checksums,
+    read_checksums,
     read_intact_manifest,
     read_manifest,
     rebuild_manifest,
@@ -50,7 +54,7 @@ from coreto.launcher.offline.locked_folder import (
     survey_servers,
 )
 from coreto.launcher.offline.new_cluster import part_of, populate
-from coreto.store.copies import FileSummary, Progress, copy_file, file_checksum
+from coreto.store.copies import FileSummary, Progress, copy_file
 from coreto.store.files import make_folder, move, sync_directory, write_whole
 from coreto.store.server import FILE_NAME, BootstrapRecord, inspected
 from coreto.texts import _
@@ -86,7 +90,7 @@ def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, lis
         # Require a majority only if all voters belong in this folder (see the module docstring).
         if not contents or not contents.voters_elsewhere:
             refuse_minority(data, servers, problems, single=offline.is_single)
-        manifest = write_backup(servers, target, progress, single=offline.is_single)
+        manifest = write_backup(servers, target, progress, single=offline.is_single, has_checksums=True)
         return manifest, list(problems.values())
 
 
@@ -114,7 +118,9 @@ def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[
     return [voter.name for voter in missing_voters] if is_lab and are_majority else []
 
 
-def write_backup(servers: Sequence[FileSummary], target: Path, progress: Progress, *, single: bool) -> Manifest:
+def write_backup(
+    servers: Sequence[FileSummary], target: Path, progress: Progress, *, single: bool, has_checksums: bool = False
+) -> Manifest:
     """Copy these servers to the new folder `target`, keeping each one's format."""
     created_at = datetime.now(UTC).isoformat(timespec="seconds")
     entries = []
@@ -122,15 +128,17 @@ def write_backup(servers: Sequence[FileSummary], target: Path, progress: Progres
         for number, server in enumerate(servers):
             copy = staging / SERVERS / server.folder.name / FILE_NAME
             copy_file(server.folder / FILE_NAME, copy, part_of(progress, number, len(servers)))
-            entries.append(BackedUpServer.of(server, server.folder.name, file_checksum(copy)))
+            entries.append(BackedUpServer.of(server, server.folder.name))
         manifest = Manifest(FORMAT, created_at, servers[0].bootstrap_record.cluster, single, tuple(entries))
         write_manifest(staging, manifest)
-    return manifest.with_checksum()
+        if has_checksums:
+            write_whole(staging / CHECKSUMS, list_checksums(staging))
+    return manifest
 
 
 def write_manifest(backup: Path, manifest: Manifest) -> None:
     """Write `backup.json`, which marks the backup as complete. Call this after the servers have been copied."""
-    write_whole(backup / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest.with_checksum()), indent=2))
+    write_whole(backup / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
 
 
 def restore(
@@ -143,9 +151,8 @@ def restore(
     """
     intact_manifest = read_intact_manifest(source)
     manifest = intact_manifest or rebuild_manifest(source)
-    listed = {source / SERVERS / server.folder / FILE_NAME: server for server in manifest.servers}
-    ends = {file: server.end for file, server in listed.items()}
-    checksums = {file: server.checksum for file, server in listed.items() if server.checksum}
+    ends = {source / SERVERS / server.folder / FILE_NAME: server.end for server in manifest.servers}
+    checksums = read_checksums(source)
     with _StagedFolder(data) if manifest.single else _staged_servers(data) as staging:
         chosen = choose_copy(ends, scratch=staging if manifest.single else staging / "s1", checksums=checksums)
         new_cluster = populate(staging, chosen.file, progress, single=manifest.single)

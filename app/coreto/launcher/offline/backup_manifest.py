@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
+import os
 import tempfile
-import zlib
 from contextlib import suppress
 from pathlib import Path
 
 import msgspec
-from msgspec.structs import replace
 
 from coreto.launcher.data.folder import BACKUP_MANIFEST, SERVERS, FolderError
 from coreto.launcher.offline.backup_copies import verify_copy
-from coreto.store.copies import FileSummary
+from coreto.store.copies import FileSummary, file_checksum
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME
 from coreto.texts import _
@@ -20,6 +19,9 @@ from coreto.wire.codec import MALFORMED
 from coreto.wire.log import Epoch, Position
 
 BYTES_MAX = 2**20
+CHECKSUMS = "SHA256SUMS"
+"""The hashes of a backup's files, as `sha256sum` writes them. They are not in the manifest, because older versions
+would refuse a new format."""
 FORMAT = 1
 """The backup layout version; newer ones are refused."""
 
@@ -33,13 +35,11 @@ class BackedUpServer(msgspec.Struct, frozen=True):
     replica: str
     last: int
     """The index of the server's last entry; `counter` and `replica` are the epoch of that entry."""
-    checksum: str = ""
-    """The hash of its file; empty if none was recorded. Older versions ignore it, and can still restore the backup."""
 
     @classmethod
-    def of(cls, server: FileSummary, folder: str, checksum: str = "") -> BackedUpServer:
+    def of(cls, server: FileSummary, folder: str) -> BackedUpServer:
         epoch = server.last.epoch
-        return cls(folder, server.bootstrap_record.name, epoch.counter, epoch.replica, server.last.index, checksum)
+        return cls(folder, server.bootstrap_record.name, epoch.counter, epoch.replica, server.last.index)
 
     @property
     def end(self) -> Position:
@@ -56,17 +56,11 @@ class Manifest(msgspec.Struct, frozen=True):
     single: bool
     """Whether the backup contains a single server that was started with `coreto server`."""
     servers: tuple[BackedUpServer, ...]
-    checksum: str = ""
-    """The CRC-32 of the other fields; empty if none was recorded."""
 
     @property
     def best(self) -> BackedUpServer:
         """The server whose log is most up to date."""
         return max(self.servers, key=lambda server: server.end)
-
-    def with_checksum(self) -> Manifest:
-        content = msgspec.json.encode(replace(self, checksum=""))
-        return replace(self, checksum=f"{zlib.crc32(content):08x}")
 
 
 class _Versioned(msgspec.Struct, frozen=True):
@@ -85,28 +79,48 @@ def read_intact_manifest(source: Path) -> Manifest | None:
     """Return the manifest of a backup, or None if it is damaged. Raise `FolderError` if there is none, or if it is from
     a newer version."""
     text = _read_text(source)
+    has_changed = _has_changed(source)
     manifest = None
     with suppress(*MALFORMED):
         manifest = msgspec.json.decode(text, type=Manifest)
     with suppress(*MALFORMED):
-        is_newer = msgspec.json.decode(text, type=_Versioned).format > FORMAT
-        if is_newer and not (manifest and _has_flipped_format(manifest)):
+        number = msgspec.json.decode(text, type=_Versioned).format
+        has_flipped_bit = has_changed and (number ^ FORMAT).bit_count() == 1
+        if number > FORMAT and not has_flipped_bit:
             raise FolderError(
                 _("The backup {folder} was made by a newer version: restore it with that version.", folder=source)
             )
-    if manifest is None or not manifest.servers:
-        return None
-    if manifest.checksum and manifest != manifest.with_checksum():
+    if manifest is None or not manifest.servers or has_changed:
         return None
     if any(Path(server.folder).name != server.folder for server in manifest.servers):  # prevents path traversal
         return None
     return manifest
 
 
-def _has_flipped_format(manifest: Manifest) -> bool:
-    """Whether the manifest was written with our format number, and one bit of that number has changed."""
-    original = replace(manifest, format=FORMAT)
-    return (manifest.format ^ FORMAT).bit_count() == 1 and original == original.with_checksum()
+def list_checksums(backup: Path) -> bytes:
+    """Return the content of `CHECKSUMS` for a complete backup. Raise `OSError` if a file can't be read."""
+    files = [backup / BACKUP_MANIFEST, *sorted(backup.glob(f"{SERVERS}/*/{FILE_NAME}"))]
+    return b"".join(os.fsencode(f"{file_checksum(file)}  {file.relative_to(backup).as_posix()}\n") for file in files)
+
+
+def read_checksums(backup: Path) -> dict[Path, str]:
+    """Return the recorded hash of each file. Automatic backups have none, nor do those of older versions."""
+    try:
+        with (backup / CHECKSUMS).open("rb") as reader:
+            lines = [line.decode("utf-8", "replace").partition("  ") for line in reader.read(BYTES_MAX).splitlines()]
+    except OSError:
+        return {}
+    return {backup / name: checksum for checksum, _spaces, name in lines}
+
+
+def _has_changed(backup: Path) -> bool:
+    """Whether the manifest differs from the one that was written."""
+    file = backup / BACKUP_MANIFEST
+    checksum = read_checksums(backup).get(file)
+    try:
+        return checksum is not None and checksum != file_checksum(file)
+    except OSError:
+        return True
 
 
 def rebuild_manifest(source: Path) -> Manifest:
