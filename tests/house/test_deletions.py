@@ -74,7 +74,6 @@ AUDITED = {
 MAY_DELETE_TREES = {
     THE_ONE_PLACE,
     "embedded/cluster_thread.py",
-    "launcher/data/running_roles.py": OWN_STATE,
     "launcher/jetstream/nats.py",
     "launcher/offline/backup.py",
     "launcher/program/unpacked.py",
