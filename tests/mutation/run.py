@@ -4,6 +4,7 @@ import argparse
 import fnmatch
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -44,7 +45,7 @@ def copy(source, target):
     shutil.copytree(ROOT / source, target, ignore=shutil.ignore_patterns("node_modules", "__pycache__"))
 
 
-def mutate_python(subject, folder):
+def mutate_python(subject, folder, jobs):
     """mutmut finds the name of a module from its path, which must begin with src/."""
     module = f"src/coreto/{subject['module']}"
     copy("app/coreto", folder / "src/coreto")
@@ -62,7 +63,7 @@ def mutate_python(subject, folder):
     lines = [f"{key} = {json.dumps(value)}" for key, value in settings.items()]
     (folder / "pyproject.toml").write_text("\n".join(["[tool.mutmut]", *lines]), "utf-8")
     wanted = [f"*[_ǁ]{function}__mutmut_*" for function in subject.get("functions", ["*"])]
-    call(sys.executable, "-m", "mutmut", "run", *wanted, folder=folder)
+    call(sys.executable, "-m", "mutmut", "run", f"--max-children={jobs}", *wanted, folder=folder)
 
     statuses = json.loads((folder / f"mutants/{module}.meta").read_text("utf-8"))["exit_code_by_key"]
     tried = {name: statuses[name] for pattern in wanted for name in fnmatch.filter(statuses, pattern)}
@@ -84,7 +85,16 @@ def described(name, module):
     return f"{orig_function_and_class_names_from_key(name)[0]}: {change}"
 
 
-def mutate_javascript(subject, folder):
+def lines_of(function, module):
+    """Return a JavaScript function or method as `file:first-last`. It ends at the next brace with its indentation."""
+    source = (ROOT / module).read_text("utf-8")
+    start = rf"^( *)(?:export |async |function |get )*{re.escape(function)}\(.*\{{$"
+    found = re.search(rf"{start}(?s:.*?)^\1\}}", source, re.MULTILINE) or sys.exit(f"{module} has no {function}")
+    first, last = (source.count("\n", 0, position) + 1 for position in found.span())
+    return f"{module}:{first}-{last}"
+
+
+def mutate_javascript(subject, folder, jobs):
     module = f"app/coreto/{subject['module']}"
     copy("app/coreto/page/files", folder / "app/coreto/page/files")
     copy("tests/mutation", folder / "tests/mutation")
@@ -92,7 +102,8 @@ def mutate_javascript(subject, folder):
     tools = ROOT / ".cache/stryker"
     call("npm", "install", "--prefix", tools, "--no-audit", "--no-fund", STRYKER, folder=ROOT)
     settings = {
-        "mutate": [module],
+        "mutate": [lines_of(function, module) for function in subject.get("functions", ())] or [module],
+        "concurrency": jobs,
         "commandRunner": {"command": " && ".join(f"node tests/{path}" for path in subject["tests"])},
         "reporters": ["json"],
         "inPlace": True,
@@ -112,12 +123,12 @@ def mutate_javascript(subject, folder):
     return Outcome(len(report["mutants"]) - len(survivors), survivors)
 
 
-def judge(name):
+def judge(name, jobs):
     """Print the result of one subject; return whether each survivor has a reason, and each reason a survivor."""
     subject = SUBJECTS[name]
     mutate = mutate_javascript if subject["module"].endswith(".js") else mutate_python
     with tempfile.TemporaryDirectory() as folder:
-        killed, survivors = mutate(subject, Path(folder))
+        killed, survivors = mutate(subject, Path(folder), jobs)
     excused = {mutant for mutants in subject.get("left", {}).values() for mutant in mutants}
     unexplained = [survivor for survivor in survivors if survivor not in excused]
     gone = sorted(excused - set(survivors))
@@ -132,10 +143,12 @@ def judge(name):
 def main():
     parser = argparse.ArgumentParser("scripts/mutate")
     parser.add_argument("subjects", nargs="*", metavar="SUBJECT", help=f"default: all of {', '.join(SUBJECTS)}")
-    names = parser.parse_args().subjects or list(SUBJECTS)
+    parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="mutants at a time (default: one per core)")
+    options = parser.parse_args()
+    names = options.subjects or list(SUBJECTS)
     if unknown := [name for name in names if name not in SUBJECTS]:
         parser.error(f"no subject {', '.join(unknown)}; there are {', '.join(SUBJECTS)}")
-    results = [judge(name) for name in names]
+    results = [judge(name, options.jobs) for name in names]
     return 0 if all(results) else 1
 
 

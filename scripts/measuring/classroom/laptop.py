@@ -63,6 +63,12 @@ class Laptop:
         command = [*self.network.on_laptop, *COMMAND, "exec", *self._data_flags, line]
         return subprocess.check_output(command, env=self.environment, encoding="utf-8", timeout=60)
 
+    def publish(self, user: str, messages: list[tuple[str, str]]) -> None:
+        """Send (channel, text) pairs from the laptop, so that muting their author affects nobody in the class."""
+        lines = "".join(f"/publish {channel} {text}\n" for channel, text in messages)
+        command = [*self.network.on_laptop, *COMMAND, "chat", "--host", "127.0.0.1", "--user", user]
+        subprocess.run(command, input=lines.encode(), env=self.environment, capture_output=True, check=True, timeout=60)
+
     def invite(self) -> str:
         return str(re.findall(r"http://\S+#k=[\w-]+", self.execute("invite"))[0])
 

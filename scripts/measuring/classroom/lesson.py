@@ -4,13 +4,15 @@ The students have ten channels with 150 unread messages each. One uses Chromium,
 client code in Node. Five bots and five plain REQ clients write too.
 
 In the first lesson the students load the page, protect their names, scroll back and search, all at the same moment.
-Then each writes a message about every 10 s. Meanwhile a channel is renamed, the coordinator is killed, and the class's
-network is cut. In the second lesson they return with their codes. Finally the logins are repeated on other laptops: one
-with 1,000 stored messages for each student, and one with slow disks and links, with and without protection.
+Then each writes a message about every 10 s. Meanwhile a channel is renamed, the teacher hides 100 messages, the
+coordinator is killed, and the class's network is cut. In the second lesson they return with their codes. Finally the
+logins are repeated on other laptops: one with 1,000 stored messages for each student, and one with slow disks and
+links, with and without protection.
 
 The exit status is 1 if a student gets an error, if an acknowledged message is missing from the log or from a screen,
-if load causes an election, or if writes take too long: over 0.5 s during logins or more than 3 s after an event, or, on
-the slow laptop, over 1.5 times as long with protection as without it.
+if a hidden one stays on a screen for over 3 s, if load causes an election, or if writes take too long: over 0.5 s
+during logins or more than 3 s after an event, or, on the slow laptop, over 1.5 times as long with protection as
+without it.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ import tempfile
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -49,6 +51,9 @@ PROMPT_SECONDS = 0.5
 PROTECTION_FACTOR_MAX = 1.5
 RECOVERY_SECONDS_MAX = 3.0
 CATCH_UP_SECONDS_MAX = 15.0
+HIDDEN_MESSAGES = 100
+HIDE_SECONDS_MAX = 3.0
+ABUSE = "insulto"
 
 
 class Event(NamedTuple):
@@ -225,11 +230,39 @@ class Lesson:
         self._browser_channel = "plenária"
         with self._event("rename"):
             self._client.ask("change_channel", user="prof", channel=CHANNELS[0], rename=self._browser_channel)
+        self._hide_messages()
         self._require_same_coordinator()
         with self._event("kill"):
             self._laptop.execute(f"kill {self._first_election['coordinator']}")
         with self._event("cut"), self._laptop.network.cut():
             time.sleep(self._seconds)
+
+    def _hide_messages(self) -> None:
+        """Put abuse on every screen, and hide it at the prompt. The time counts from the command's reply."""
+        channels = [self._browser_channel, *CHANNELS[1:]]
+        self._laptop.publish("caio", [(channels[n % len(channels)], f"{ABUSE} {n}") for n in range(HIDDEN_MESSAGES)])
+        self._seconds_until(lambda: all(self._screens_with_abuse()))
+        if not all(self._screens_with_abuse()):
+            self.problems.append("the messages to hide did not reach every screen")
+        with self._event("hide"):
+            self._laptop.execute("class hide @caio")
+            seconds = self._seconds_until(lambda: not any(self._screens_with_abuse()))
+        print(f"{HIDDEN_MESSAGES} hidden messages left every screen within {seconds:.1f} s")
+        if seconds > HIDE_SECONDS_MAX:
+            self.problems.append("hidden messages stayed on a screen for too long")
+
+    def _screens(self) -> list[tuple[str, list[str]]]:
+        return [*self._phones.run("screens"), (self._browser_channel, self._window.texts())]
+
+    def _screens_with_abuse(self) -> list[bool]:
+        return [any(text.startswith(ABUSE) for text in texts) for _channel, texts in self._screens()]
+
+    @staticmethod
+    def _seconds_until(condition: Callable[[], bool]) -> float:
+        began = time.monotonic()
+        while not condition() and time.monotonic() < began + CATCH_UP_SECONDS_MAX:
+            time.sleep(0.1)
+        return time.monotonic() - began
 
     def _require_same_coordinator(self) -> None:
         if self._client.election()["epoch"] != self._first_election["epoch"]:
@@ -267,7 +300,7 @@ class Lesson:
         self.problems += [f"{text!r} is stored {copies[text]} times" for text in acknowledged if copies[text] != 1]
         deadline = time.monotonic() + CATCH_UP_SECONDS_MAX
         while True:
-            screens = [*self._phones.run("screens"), (self._browser_channel, self._window.texts())]
+            screens = self._screens()
             wrong = sum(not texts or histories.get(channel, [])[-len(texts) :] != texts for channel, texts in screens)
             if not wrong or time.monotonic() > deadline:
                 break

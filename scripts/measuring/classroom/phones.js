@@ -167,7 +167,8 @@ const commands = {
     await together((phone) => phone.chatting);
     return { writes: writes.splice(0), errors: errors.splice(0) };
   },
-  screens: () => phones.map(({ talk }) => [talk.place, talk.stretch.messages.map((message) => message.text)]),
+  screens: () =>
+    phones.map(({ talk }) => [talk.place, talk.stretch.messages.map((message) => talk.hidden.mask(message).text)]),
 };
 
 for await (const line of createInterface({ input: process.stdin })) {

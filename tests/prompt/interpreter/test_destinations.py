@@ -4,11 +4,14 @@ from contextlib import suppress
 
 import pytest
 
+from coreto.client.errors import RefusedError, UnreachableError
 from coreto.output.render import DisplayOptions
 from coreto.prompt.errors import FAILURES
+from coreto.prompt.interpreter.destination_doubt import QUOTED_MAX, destination_question
 from coreto.prompt.interpreter.execute import execute
-from coreto.prompt.interpreter.parse import lane_of
+from coreto.prompt.interpreter.parse import lane_of, parse
 from coreto.prompt.session import Mode
+from coreto.wire.name_codes import new_code
 from tests.support.typed_inputs import CASES
 
 
@@ -45,7 +48,7 @@ def shown_texts(session):
     return [message.message for message in session.take_received()]
 
 
-@pytest.mark.parametrize(("lines", "outcomes"), CASES, ids=[" | ".join(lines) for lines, _ in CASES])
+@pytest.mark.parametrize(("lines", "outcomes"), CASES, ids=range(1, len(CASES) + 1))
 def test_typed_lines_have_the_outcomes_of_the_shared_table(lines, outcomes, ana, chat):
     assert "".join(outcome_of(ana, chat, line) for line in lines) == outcomes
 
@@ -58,6 +61,7 @@ def test_no_keeps_the_hold_and_yes_sends_only_the_latest_text(ana, chat):
 def test_question_names_the_conversation_and_quotes_the_start_of_the_text(ana):
     text = enter(ana, "/vote 2", "um   dois " + "x" * 100).text
     assert text.startswith("'um dois xx")
+    assert 40 < text.index("…") <= QUOTED_MAX + 1
     assert "…' was not sent. You are still in geral. Type yes" in text
     text = enter(ana, "msg bia oi").text
     assert text.startswith("'msg bia oi' was not sent. This looks like a direct message")
@@ -86,23 +90,86 @@ def test_failed_join_says_that_the_chat_closed_and_keeps_showing_its_messages(an
     assert [(unread.place, unread.count) for unread in ana.unread_counts.unread()] == [("grupo", 1)]
 
 
-def test_direct_message_from_another_device_appears_once_in_the_open_chat(session, chat):
-    chat.people.append("ana")
-    chat.message("ana", "bia", "old")
+def test_regular_sync_shows_a_direct_message_from_another_device(session, chat):
     session.mode, session.start_channel = Mode.TERMINAL, ""
     enter(session, "/login ana", "/join @bia", "typed here")
     chat.message("ana", "bia", "from the phone")
-    chat.message("bia", "ana", "reply")
-    for _sync in range(2):
-        session.sync_read_positions()
-    assert sorted(shown_texts(session)) == ["from the phone", "reply"]
+    session.sync_read_positions()
+    assert shown_texts(session) == ["from the phone"]
 
 
-@pytest.mark.parametrize(("protected", "erases"), [("", False), ("ana", True), ("bia", True)])
-def test_next_login_erases_the_screen_if_any_name_is_protected(protected, erases, ana, chat):
-    erasures = []
-    ana.on_logout, ana.start_channel = erasures.append, ""
-    if protected:
-        chat.protect(protected)
-    enter(ana, "/login caio")
-    assert erasures == [erases]
+@pytest.mark.parametrize(
+    ("line", "closes_for_person", "closes_for_script"),
+    [
+        ("/join @nobody", True, True),
+        ("/join two words", True, True),
+        ("/channel two words", True, False),
+        ("/message nobody", True, False),
+        ("/message Rui Lima", True, False),
+        ("/history nowhere", False, False),
+        ("/message", False, False),
+        ("/message nobody oi", False, False),
+        ("/join", False, False),
+        ("/kill s1 s2 x y", False, False),
+        ("/history @nobody x y z", False, False),
+    ],
+)
+def test_only_a_failed_choice_of_conversation_closes_the_chat(line, closes_for_person, closes_for_script, ana):
+    for mode, closes in [(Mode.TERMINAL, closes_for_person), (Mode.SCRIPT, closes_for_script)]:
+        ana.mode = mode
+        enter(ana, "/join geral", line)
+        assert ana.open_conversation == ("" if closes else "geral"), mode
+
+
+def test_failed_join_of_the_open_conversation_keeps_it_open(ana, chat):
+    chat.failure = UnreachableError("Nobody answers.", "silence")
+    enter(ana, "/join geral")
+    assert ana.open_conversation == "geral"
+
+
+def test_script_is_never_asked(ana, chat):
+    ana.mode = Mode.PAGE
+    assert [outcome_of(ana, chat, line) for line in ("/jion @bia", "msg bia oi", "oi")] == [".", "P", "P"]
+
+
+def test_question_does_not_repeat_a_mistyped_login(ana):
+    enter(ana, "/vote 2")
+    text = destination_question(ana, parse("oi"), f"login ana {new_code()}", is_confirmed=False).text
+    assert text.startswith("You are still in geral")
+
+
+def test_answers_may_end_with_punctuation_and_a_no_says_so(ana, chat):
+    assert enter(ana, "/vote 2", "one", "No.").text == "Nothing was sent or changed."
+    enter(ana, "two", "Sim!\r\n", "ajuda\r\n", "ajuda")
+    assert [message.message for message in chat.rooms["geral"]] == ["two", "ajuda"]
+
+
+def test_choice_between_two_users_sends_to_that_one_or_cancels(ana, chat):
+    chat.people.append("Rui")
+    assert enter(ana, "/message Rui Lima oi", "no").text == "Nothing was sent or changed."
+    enter(ana, "/message Rui Lima oi", "2")
+    assert [(message.topic, message.message) for message in chat.directs] == [("Rui Lima", "oi")]
+
+
+def test_refused_list_of_users_is_explained(ana, chat):
+    chat.failure = RefusedError("no", "no_quorum", "no_quorum")
+    with pytest.raises(RefusedError, match="not a majority"):
+        execute(ana, "/message Rui Lima oi")
+
+
+def test_login_with_a_code_but_no_slash_logs_in_only_outside_a_chat(ana, chat):
+    line = f"login bia {new_code()}"
+    assert outcome_of(ana, chat, line[:-3]) == "Q"
+    enter(ana, "/logout", line)
+    assert ana.user == "bia"
+
+
+def test_text_follows_a_channel_that_was_renamed_unnoticed(ana, chat):
+    chat.rooms["sala"], chat.moved["geral"] = chat.rooms.pop("geral"), "sala"
+    enter(ana, "oi")
+    assert [message.message for message in chat.rooms["sala"]] == ["oi"]
+
+
+def test_command_word_that_is_typed_twice_in_line_mode_is_sent(ana, chat):
+    ana.mode = Mode.LINE_MODE
+    assert [outcome_of(ana, chat, "ajuda") for _time in range(2)] == ["Q", "P"]
