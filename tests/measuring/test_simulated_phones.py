@@ -17,7 +17,8 @@ OPTIONAL_PATHS = {"/chat/mark", "/files/icon.svg"}
 
 def kind_of(method, path, body):
     """Describe a request by the fields that it fills in, such as `protect` and `name_code`."""
-    return method, path, frozenset(name for name, value in json.loads(body or "{}").items() if value)
+    fields = frozenset(name for name, value in json.loads(body or "{}").items() if value)
+    return method, path, fields - {"created"}  # it only says that the same page was read before
 
 
 def kinds_of(requests):
