@@ -1,5 +1,6 @@
 """Two machines use one folder, and don't see each other's locks."""
 
+import errno
 import shutil
 import sqlite3
 from contextlib import closing
@@ -107,6 +108,25 @@ def test_commit_during_which_the_folder_is_taken_over_is_not_acknowledged(tmp_pa
     connection.set_trace_callback(stall)
     with pytest.raises(TakenOverError), transaction(connection):
         connection.execute("INSERT INTO rows VALUES ('late')")
+    newcomer.release()
+
+
+def test_holder_that_fails_to_read_its_lease_does_not_take_the_folder_back(tmp_path, asleep, become, monkeypatch):
+    lease, connection = asleep
+    become("lab02")
+    newcomer = FolderLease(tmp_path / "server.lock.lease")
+    assert newcomer.take()
+
+    def fail(*_arguments, **_options):
+        raise OSError(errno.EIO, "the mount is reconnecting")
+
+    with monkeypatch.context() as outage:
+        outage.setattr(Path, "open", fail)
+        lease._beat()
+        connection.require_folder()
+    assert not newcomer.is_lost
+    with pytest.raises(TakenOverError):
+        connection.require_folder()
     newcomer.release()
 
 

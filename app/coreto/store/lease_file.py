@@ -64,11 +64,19 @@ def beat_prefix(beat: int) -> bytes:
 
 
 def read_lease(path: Path) -> Lease | None:
-    """Return the lease in a file, or None if the file is missing or holds none."""
+    """Return the lease in a file, or None if the file is missing, unreadable or holds none."""
+    try:
+        return load_lease(path)
+    except OSError:
+        return None
+
+
+def load_lease(path: Path) -> Lease | None:
+    """Like `read_lease`, but raise `OSError` if the file is unreadable, since it may then hold a newcomer's token."""
     try:
         with path.open("rb", buffering=0) as file:
             match = _RECORD.match(file.read(LEASE_BYTES))
-    except OSError:
+    except FileNotFoundError:
         return None
     if match is None:
         return None
@@ -116,7 +124,10 @@ class Fence:
         now = time.monotonic(), time.time()
         if all(0 <= clock - then < CONFIRMED_SECONDS for clock, then in zip(now, self._confirmed_at, strict=True)):
             return None
-        lease = read_lease(self._path)
+        try:
+            lease = load_lease(self._path)
+        except OSError:  # for example, a crowd has used up the file descriptors; the next call looks again
+            return None
         if lease is not None and lease.token != self._token:
             self._rival = lease
         else:

@@ -23,7 +23,17 @@ from coreto.launcher.program import stop_request
 from coreto.net import cancellation
 from coreto.net.threads import ThreadGroup
 from coreto.store.files import OWNER_ONLY_FILE
-from coreto.store.lease_file import FREE, OWN_DISK, SETTLE_SECONDS, UNKNOWN, Lease, beat_prefix, lock_table, read_lease
+from coreto.store.lease_file import (
+    FREE,
+    OWN_DISK,
+    SETTLE_SECONDS,
+    UNKNOWN,
+    Lease,
+    beat_prefix,
+    load_lease,
+    lock_table,
+    read_lease,
+)
 from coreto.texts import _
 from coreto.wire.names import printable
 
@@ -118,8 +128,11 @@ class FolderLease:
 
     def _beat(self) -> None:
         lease = self._lease
-        current = read_lease(self._path)
         if lease is None:
+            return
+        try:
+            current = load_lease(self._path)
+        except OSError:  # the network may have been down for long enough that the folder is no longer ours
             return
         if current is None:  # somebody has deleted or damaged the file
             self._write(lease.encode(), os.O_CREAT)
