@@ -1,15 +1,20 @@
 """Host names are looked up beside ZeroMQ, and followed to new addresses."""
 
 import socket
+import sys
 import threading
+from argparse import Namespace
+from contextlib import suppress
 
 import pytest
 import zmq
 
+from coreto.cli.clients import pubsub
 from coreto.client.connections import Connection
 from coreto.net import host_names
 from coreto.net.host_names import NOWHERE, look_up, numeric_address
 from coreto.net.sockets import connected_socket
+from coreto.net.threads import ThreadGroup
 from coreto.net.worker import Worker
 from tests.support.waiting import wait_until
 
@@ -106,3 +111,32 @@ def test_link_and_client_connection_follow_a_name_to_its_new_address(names, cont
             connection.close()
             greeter.stop()
             greeter.join()
+
+
+@pytest.mark.skipif(sys.platform == "darwin", reason="macOS has only one loopback address")
+def test_sub_command_follows_a_name_to_its_new_address(names, context, monkeypatch):
+    received = []
+
+    def print_publication(frames, _options):
+        received.append(frames)
+        names.addresses = ["127.0.0.2"]
+        if frames == [b"new"]:
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(pubsub, "_print_publication", print_publication)
+    monkeypatch.setattr(pubsub, "POLL_MS", 10)
+
+    def subscribe():
+        with suppress(KeyboardInterrupt):
+            pubsub.run_sub(Namespace(proxy_sub=f"tcp://lab-01:{port}", directory=None, topics=[""]))
+
+    with context.socket(zmq.XPUB) as old, context.socket(zmq.XPUB) as new, ThreadGroup() as threads:
+        port = old.bind_to_random_port("tcp://127.0.0.1")
+        new.bind(f"tcp://127.0.0.2:{port}")
+        threads.start("sub", subscribe)
+        for proxy, text in ((old, b"old"), (new, b"new")):
+            assert proxy.poll(15_000), "no subscription"
+            proxy.recv()
+            proxy.send(text)
+        assert threads.join()
+    assert received == [[b"old"], [b"new"]]

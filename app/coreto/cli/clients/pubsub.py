@@ -6,10 +6,14 @@ import argparse
 import json
 import sys
 import time
+from contextlib import suppress
+
+import zmq
 
 from coreto.cli.operate.find_roles import address_of
 from coreto.cli.printing import say
 from coreto.client.direct_requests import publish_direct, subscribed_socket
+from coreto.net.host_names import has_name, numeric_address
 from coreto.net.sockets import end_context, make_context
 from coreto.output.control_characters import visible, write_lines
 from coreto.output.render import render_message
@@ -69,9 +73,14 @@ def run_sub(options: argparse.Namespace) -> int:
         socket = subscribed_socket(context, address, options.topics)
         topics = ", ".join(topic or _("everything") for topic in options.topics)
         say(_("Receiving publications from {address}: {topics}. Press Ctrl-C to stop.", address=address, topics=topics))
+        target = socket.getsockopt_string(zmq.LAST_ENDPOINT)
         while True:
             if socket.poll(POLL_MS):
                 _print_publication(socket.recv_multipart(), options)
+            elif has_name(address) and (current := numeric_address(address)) != target:
+                with suppress(zmq.ZMQError):  # ZeroMQ may have given up on the old address
+                    socket.disconnect(target)
+                socket.connect(target := current)
     finally:
         context.destroy(linger=0)
 
