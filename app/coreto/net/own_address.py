@@ -122,8 +122,7 @@ def room_host(preferred: str = "") -> str:
     if has_preferred and (preferred not in interfaces or interfaces[preferred].is_connected):
         return preferred
     routed_host = own_host(INTERNET)
-    real_hosts = [host for host, interface in interfaces.items() if is_real_network(host, interface)]
-    if real_hosts:
+    if real_hosts := real_addresses():
         return routed_host if routed_host in real_hosts else real_hosts[0]
     return preferred if has_preferred else routed_host
 
@@ -136,6 +135,10 @@ def is_virtual(host: str) -> bool:
 def is_real_network(host: str, interface: Interface) -> bool:
     """Whether an interface is connected to a network of other computers, which has given it this address."""
     return interface.is_connected and not interface.is_virtual and not is_self_assigned(host)
+
+
+def real_addresses() -> list[str]:
+    return [host for host, interface in own_interfaces().items() if is_real_network(host, interface)]
 
 
 def own_addresses() -> list[str]:

@@ -20,7 +20,7 @@ from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.key_file import KEY_FILE, read_key
 from coreto.launcher.data.start_decision import FolderContents, RefuseStart, UpFlags, decide_up
 from coreto.launcher.lab.first_machine import roles_at
-from coreto.net.own_address import LOOPBACK, has_address, room_host
+from coreto.net.own_address import LOOPBACK, has_address, real_addresses, room_host
 from coreto.net.sockets import end_context, make_context
 from coreto.texts import _
 
@@ -70,7 +70,8 @@ def _with_remembered_options(options: UpOptions, contents: FolderContents) -> Up
     if is_lab:
         listen_host = lab_state.listen if lab_state and lab_state.listen else EVERYWHERE
         remembered_options["listen"] = listen_host if has_address(listen_host) else room_host()
-    if lab_state is not None:
+    # The address of a virtual network may have been used only because the computer was offline that day.
+    if lab_state is not None and (is_lab or lab_state.first.host in real_addresses()):
         remembered_options["preferred"] = lab_state.first.host
     if is_lab and lab_state is not None:
         remembered_options |= {"base_port": lab_state.first.base_port, "client_rate": lab_state.first.client_rate}
