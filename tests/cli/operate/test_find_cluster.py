@@ -7,6 +7,8 @@ import pytest
 from coreto.cli import main
 from coreto.cli.operate import control, find_cluster
 from coreto.cli.parser import parse
+from coreto.launcher.data.running_roles import recorded_as_running
+from coreto.net.security import make_key
 from tests.support.advice import advised
 from tests.support.classroom import taught_cluster
 
@@ -38,6 +40,28 @@ def test_commands_fall_back_to_a_cluster_on_the_default_ports_with_a_warning(nei
     assert port_for("admin", "list") == 5555
     assert control._host_of_other_cluster(parse(["status"])) == "127.0.0.1"
     assert capsys.readouterr().err.count("may be someone else's") == 2
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "10.0.0.12", None])
+def test_status_looks_where_this_accounts_server_listens(monkeypatch, tmp_path, host):
+    monkeypatch.setattr("platformdirs.user_data_dir", lambda *_names, **_options: str(tmp_path / "data"))
+    monkeypatch.setattr(find_cluster, "listening", lambda _addresses: [])
+    monkeypatch.setattr(control, "own_addresses", lambda: ["10.0.0.12"])
+    monkeypatch.setattr(control, "listening", lambda addresses: [a for a in addresses if a == f"tcp://{host}:5610"])
+    with recorded_as_running(control.running_roles_folder(), "server", "5610", None):
+        assert control._host_of_other_cluster(parse(["status"])) == host
+
+
+@pytest.mark.parametrize("flags", [[], ["--proxy", "tcp://127.0.0.1:7002"], ["--reference", "tcp://127.0.0.1:7005"]])
+def test_own_brokers_key_is_not_used_for_a_role_that_the_user_names(monkeypatch, tmp_path, flags):
+    monkeypatch.setattr("platformdirs.user_data_dir", lambda *_names, **_options: str(tmp_path / "data"))
+    monkeypatch.setattr(find_cluster, "listening", lambda _addresses: [])
+    monkeypatch.setattr(find_cluster, "follow_host", lambda _options: None)
+    key, arguments = make_key(), ["admin", "announce", "--coordinator", "s1", *flags]
+    options = parse(arguments)
+    with recorded_as_running(control.running_roles_folder(), "broker", "5555", key):
+        find_cluster.find_cluster(options, arguments)
+    assert (options.join and options.join.code) == (None if flags else key.code)
 
 
 def test_exec_command_refuses_to_control_someone_elses_cluster(neighbour, capsys):

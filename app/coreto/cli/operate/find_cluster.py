@@ -90,7 +90,9 @@ def find_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> None:
     options.directory = Directory()
     if not _use_own_cluster(options, arguments):
         follow_host(options)
-    if hasattr(options, "join") and options.join is None and (broker := own_broker(options)):
+    # A proxy or a reference that the user names may belong to another cluster than our broker's.
+    names_other_role = any(getattr(options, name, None) for name in ("proxy", "reference"))
+    if hasattr(options, "join") and options.join is None and not names_other_role and (broker := own_broker(options)):
         options.join = broker.key
 
 
