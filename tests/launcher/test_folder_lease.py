@@ -67,6 +67,13 @@ def test_newcomer_is_refused_with_the_live_holders_name_and_changes_nothing(tmp_
     newcomer.release()
 
 
+def test_folder_starts_while_the_mount_still_lists_the_former_holders_control_file(tmp_path, monkeypatch):
+    folder, is_file = DataFolder(tmp_path), Path.is_file
+    monkeypatch.setattr(Path, "is_file", lambda path: path == folder.control or is_file(path))
+    assert folder.take()
+    folder.release()
+
+
 def test_restart_after_a_crash_on_the_same_mount_does_not_wait(tmp_path, asleep, monkeypatch):
     monkeypatch.setattr(folder_lease, "_sleep", lambda _seconds: pytest.fail("it waits"))
     restarted = FolderLease(tmp_path / "server.lock.lease")

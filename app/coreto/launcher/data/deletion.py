@@ -19,6 +19,7 @@ import os
 import re
 import shutil
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 from coreto.journal.new_file import keep_beside
@@ -90,9 +91,10 @@ def delete_file(path: Path) -> None:
 def vacate(path: Path) -> None:
     """Free up a file name that Coreto needs. Delete the existing file if Coreto wrote it; otherwise add a number to its
     name."""
-    delete_file(path)
-    if path.is_file():
-        keep_beside(path)
+    with suppress(FileNotFoundError):  # a network folder may still list a file that another machine has deleted
+        delete_file(path)
+        if path.is_file():
+            keep_beside(path)
 
 
 def delete_database(path: Path) -> None:
