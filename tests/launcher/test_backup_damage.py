@@ -153,3 +153,14 @@ def test_backup_whose_temporary_folder_was_deleted_by_another_one_fails(data, tm
     with pytest.raises(FolderError, match="cannot be used"):
         back_up(data, tmp_path / "copy", delete_staging)
     assert not (tmp_path / "copy").exists()
+
+
+@pytest.mark.parametrize(
+    ("old", "new"), [(b"\n", b"\r\n"), (b"  ", b"\t"), (b'"format"', b'"note": "week 3", "format"')], ids=repr
+)
+def test_manifest_with_another_layout_is_not_called_damaged(backup, old, new):
+    expected, manifest = restored(backup), read_manifest(backup)
+    file = backup / "backup.json"
+    file.write_bytes(file.read_bytes().replace(old, new))
+    assert read_manifest(backup) == manifest
+    assert restored(backup) == expected

@@ -24,8 +24,6 @@ from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
-import msgspec
-
 from coreto.launcher.data.deletion import delete_file
 from coreto.launcher.data.folder import (
     BACKUP_MANIFEST,
@@ -138,7 +136,7 @@ def write_backup(
 
 def write_manifest(backup: Path, manifest: Manifest) -> None:
     """Write `backup.json`, which marks the backup as complete. Call this after the servers have been copied."""
-    write_whole(backup / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
+    write_whole(backup / BACKUP_MANIFEST, manifest.encode())
 
 
 def restore(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import tempfile
 from contextlib import suppress
@@ -62,6 +63,9 @@ class Manifest(msgspec.Struct, frozen=True):
         """The server whose log is most up to date."""
         return max(self.servers, key=lambda server: server.end)
 
+    def encode(self) -> bytes:
+        return msgspec.json.format(msgspec.json.encode(self), indent=2)
+
 
 class _Versioned(msgspec.Struct, frozen=True):
     """What the manifests of all formats have in common."""
@@ -79,10 +83,10 @@ def read_intact_manifest(source: Path) -> Manifest | None:
     """Return the manifest of a backup, or None if it is damaged. Raise `FolderError` if there is none, or if it is from
     a newer version."""
     text = _read_text(source)
-    has_changed = _has_changed(source)
     manifest = None
     with suppress(*MALFORMED):
         manifest = msgspec.json.decode(text, type=Manifest)
+    has_changed = _has_changed(source, manifest)
     with suppress(*MALFORMED):
         number = msgspec.json.decode(text, type=_Versioned).format
         has_flipped_bit = has_changed and (number ^ FORMAT).bit_count() == 1
@@ -113,10 +117,13 @@ def read_checksums(backup: Path) -> dict[Path, str]:
     return {backup / name: checksum for checksum, _spaces, name in lines}
 
 
-def _has_changed(backup: Path) -> bool:
-    """Whether the manifest differs from the one that was written."""
+def _has_changed(backup: Path, manifest: Manifest | None) -> bool:
+    """Whether the manifest says something else than the one that was written. Its layout, such as the line endings, may
+    differ."""
     file = backup / BACKUP_MANIFEST
     checksum = read_checksums(backup).get(file)
+    if manifest and checksum == hashlib.sha256(manifest.encode()).hexdigest():
+        return False
     try:
         return checksum is not None and checksum != file_checksum(file)
     except OSError:
