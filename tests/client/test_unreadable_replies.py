@@ -1,17 +1,21 @@
 """A reply that can't be read gets a diagnosis at once, and no server gets a write twice."""
 
+import io
+import itertools
 import math
 
 import msgpack
 import pytest
 
 from coreto import Client, ProtocolError
+from coreto.client.directory import Directory
 from coreto.core.client.server_count import PROBES_PER_ROUND, ROUNDS_MAX, ROUNDS_SECONDS, ServerCount
 from coreto.core.client.session import Session
 from coreto.core.settings import DEFAULTS
 from coreto.launcher.monitoring.server_messages import ServerMessages
 from coreto.wire.envelope import UnreadableReplyError, excerpt_of
 from coreto.wire.replies import read_list_rows, skipped_part
+from coreto.wire.server_list import ServerList
 from tests.support.student_system import StudentSystem
 
 pytestmark = pytest.mark.processes
@@ -40,6 +44,76 @@ def test_requests_succeed_behind_a_broker_with_one_good_server(servers):
             assert client.publish("ana", "geral", "oi") == {"status": "OK"}
         assert system.receivers_of("publish") == [*range(len(servers))] * 2
         assert client.channels() == ["geral"]
+
+
+def lamport_server(step, **replies):
+    clock = 0
+
+    def users(request):
+        nonlocal clock
+        clock = max(clock, request["clock"]) + step
+        return {"users": [], "clock": clock}
+
+    return {"users": users, **replies}
+
+
+@pytest.mark.parametrize("step", [1, 2])
+def test_servers_with_equal_lists_are_told_apart_by_their_clocks(step):
+    servers = lamport_server(step, **BROKEN_PUBLISH), lamport_server(step)
+    with StudentSystem(*servers) as system, Client(system.address) as client:
+        assert client.publish("ana", "geral", "oi") == {"status": "OK"}
+
+
+def test_write_gets_further_attempts_if_the_broker_returns_to_the_broken_server():
+    replies = iter([b"OK", b"OK", b"OK", {"status": "OK"}])
+    publish = {"publish": lambda _request: next(replies)}
+    with StudentSystem(publish, publish | {"users": b"?"}) as system, Client(system.address) as client:
+        assert client.publish("ana", "geral", "oi") == {"status": "OK"}
+
+
+def answering_users(replies):
+    return BROKEN_PUBLISH | {"users": lambda _request: next(replies)}
+
+
+@pytest.mark.parametrize(
+    ("server", "probes"),
+    [
+        (BROKEN, 12),
+        (lamport_server(2, **BROKEN_PUBLISH), 24),
+        (answering_users(itertools.cycle([{"users": ["a", "b"], "x": 1}, {"x": 1, "users": ["b", "a"]}])), 48),
+        (answering_users(itertools.chain([{"users": []}] * 5, itertools.repeat({"users": ["bia"]}))), 48),
+    ],
+    ids=["unreadable", "clock", "shuffled maps", "login meanwhile"],
+)
+def test_only_server_is_not_taken_for_several(server, probes):
+    with StudentSystem(server) as system, Client(system.address) as client, pytest.raises(ProtocolError):
+        client.publish("ana", "geral", "oi")
+    assert system.receivers_of("publish") == [0]
+    assert len(system.receivers_of("users")) <= probes
+
+
+def test_servers_without_clocks_are_told_apart_by_their_timestamps():
+    count = ServerCount(1, 0.0, 5.0)
+    for probe in count.take_probes():
+        count.on_reply(probe, {"timestamp": 1e9 + probe % 2 + probe / 100}, 0.0)
+    assert count.has_several
+
+
+def test_server_that_starts_after_a_failed_write_is_found():
+    session = Session(lambda: "id", DEFAULTS)
+    for now in (0.0, DEFAULTS.client_attempt + 1):
+        session.submit("login", {"user": "ana"}, now)
+        session.on_unreadable(session.take()[0].token, UnreadableReplyError("map", b"OK"), now)
+        assert len(session.take()) == PROBES_PER_ROUND
+        session.tick(now + DEFAULTS.client_attempt)
+
+
+def test_fields_that_a_command_does_not_need_may_have_any_type(run_cli, monkeypatch):
+    monkeypatch.setattr("sys.stdin", io.StringIO("/class\n"))
+    replies = {"status": {"requests": 42}, "channels": {"channels": ["geral"], "authors": {"geral": {"user": 7}}}}
+    with StudentSystem(replies) as system, Client(system.address) as client:
+        assert client.topic_authors() == {"geral": "7"}
+        assert run_cli("chat", *system.chat_flags).returncode == 0
 
 
 def test_bot_explains_an_unreadable_reply_once_and_goes_on(run_cli):
@@ -92,33 +166,35 @@ def test_write_fails_with_the_diagnosis_if_the_probes_get_no_reply():
 
 
 @pytest.mark.parametrize(
-    ("order", "now", "servers", "rounds"),
-    [(list, 0.0, 1, ROUNDS_MAX), (list, ROUNDS_SECONDS, 1, 1), (reversed, 0.0, 2, 1)],
+    ("order", "now", "has_several", "rounds"),
+    [(list, 0.0, False, ROUNDS_MAX), (list, ROUNDS_SECONDS, False, 1), (reversed, 0.0, True, 1)],
 )
-def test_servers_with_equal_replies_are_told_apart_by_their_order(order, now, servers, rounds):
+def test_servers_with_equal_replies_are_told_apart_by_their_order(order, now, has_several, rounds):
     count, sent = ServerCount(1, 0.0, 5.0), 0
     while probes := count.take_probes():
         sent += len(probes)
         for probe in order(probes):
-            count.on_reply(probe, "alike", now)
-    assert (count.is_done, count.at_least, sent) == (True, servers, rounds * PROBES_PER_ROUND)
+            count.on_reply(probe, {"users": []}, now)
+    assert (count.is_done, count.has_several, sent) == (True, has_several, rounds * PROBES_PER_ROUND)
 
 
 @pytest.mark.parametrize(
     ("reply", "command", "status", "words"),
     [
-        ({"list": {"list": ["s1", "s2"]}}, "list", 0, "Live servers: 2"),
+        ({"list": {"list": ["s1", "s2"]}}, "list", 0, "got ['s1', 's2']"),
+        ({"list": {"list": ["s1", "s2"]}}, "poll-clock", 0, "got ['s1', 's2']"),
+        ({"list": {"list": ["?", {"name": "s1"}]}}, "list", 0, "Live servers: 1"),
         ({"list": {"list": None}}, "list", 0, "Live servers: 0"),
-        ({"list": {"list": {"s1": 1}}}, "list", 6, "got {'s1': 1}"),
+        ({"list": {"list": {"s1": 1}}}, "list", 0, "got {'s1': 1}"),
         ({"list": b"s1,s2"}, "list", 6, "got 's1,s2'"),
         ({"clock": {"time": math.nan}}, "poll-clock", 0, "got nan"),
     ],
 )
-def test_admin_command_shows_an_odd_reply_or_names_the_mistake(run_cli, reply, command, status, words):
+def test_admin_command_shows_an_odd_reply_or_names_the_mistake(run_cli, caplog, reply, command, status, words):
     with StudentSystem(reply) as system:
         done = run_cli("admin", command, "--reference", system.address)
     assert done.returncode == status
-    assert words in " ".join((done.stdout + done.stderr).split())
+    assert words in " ".join((done.stdout + done.stderr + caplog.text).split())
 
 
 @pytest.mark.parametrize(
@@ -145,3 +221,9 @@ def test_server_skips_a_bad_row_from_its_reference_and_says_so_once():
     assert "['x1', 2]" in notice
     assert skipped_part({"rank": 2**64}) == "{'rank': 18446744073709551616}"
     assert not skipped_part({"rank": 2, "list": None})
+
+
+def test_location_with_an_absurd_port_is_ignored():
+    directory = Directory(ServerList("c", "s1", {}, locations={"proxy": "tcp://127.0.0.1:" + "9" * 5000}))
+    directory.absent_roles = {"proxy"}
+    assert directory.address_of("proxy", "tcp://127.0.0.1:1") == "tcp://127.0.0.1:1"

@@ -11,7 +11,8 @@ import zmq
 class StudentSystem:
     """One socket that plays the broker, its servers in turn, and the reference.
 
-    Each of `servers` maps a service to the `data` of its reply, or to the reply's bytes. "*" stands for every service.
+    Each of `servers` maps a service to the `data` of its reply, to the reply's bytes, or to a function from the
+    request's `data` to either. "*" stands for every service.
     """
 
     def __init__(self, *servers):
@@ -46,11 +47,14 @@ class StudentSystem:
         with suppress(zmq.ContextTerminated):
             while True:
                 *route, raw = self._socket.recv_multipart()
-                service = msgpack.unpackb(raw)["service"]
+                request = msgpack.unpackb(raw)
+                service = request["service"]
                 number = len(self.requests) % len(self.servers)
                 self.requests.append((number, service))
                 server = self.servers[number]
                 reply = server.get(service, server.get("*", self.defaults.get(service, {"status": "erro"})))
+                if callable(reply):
+                    reply = reply(request["data"])
                 if not isinstance(reply, bytes):
                     reply = msgpack.packb({"service": service, "data": reply})
                 self._socket.send_multipart([*route, reply])

@@ -279,6 +279,8 @@ class NetworkChat(Client):
     def current_status(self) -> dict[str, Any]:
         """Return the coordinator's status, which reflects every acknowledged write. A follower's may not yet."""
         data = self._ask_as_admin("status", level="linear")
+        if not isinstance(data.get("requests", []), list):  # an external server may count its requests there
+            del data["requests"]
         with reading_reply(self.address, "status"):
             read_as(ClassStatus, data)
         return data

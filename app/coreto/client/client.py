@@ -244,7 +244,7 @@ class Client:
         """Return the user who set the topic of each channel that has one."""
         authors = self._pager().channel_details("authors")
         with reading_reply(self.address, "channels"):
-            return {name: read_as(TopicAuthor, author).user for name, author in authors.items()}
+            return {name: str(read_as(TopicAuthor, author).user) for name, author in authors.items()}
 
     def renamed_channels(self) -> dict[str, str]:
         """Return a dictionary from the former name of each renamed channel to its new name."""

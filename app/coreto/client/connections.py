@@ -302,11 +302,11 @@ class Connections:
             self.was_connected = True
         return self._active is not previous_connection
 
-    def send(self, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
+    def send(self, token: bytes, service: str, data: dict[str, Any], now: float, *, keeps_clock: bool = False) -> None:
         """Send a request, if `can_send` is true."""
         if self._active is not None and (endpoint := self.endpoint_choice.current):
             extra_fields = self.endpoint_choice.on_request(now, is_remote=self._active.is_remote)
-            self._send(endpoint, token, service, data | extra_fields, now)
+            self._send(endpoint, token, service, data | extra_fields, now, keeps_clock=keeps_clock)
 
     def deadline(self) -> float:
         return min(self.endpoint_choice.deadline(), self._reopen_at, self._follow_names_at)
@@ -402,10 +402,20 @@ class Connections:
         host = host_of(address)
         return not address.startswith("tcp:") or host == host_of(self._config.broker) or is_here(host)
 
-    def _send(self, endpoint: Endpoint, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
+    def _send(
+        self,
+        endpoint: Endpoint,
+        token: bytes,
+        service: str,
+        data: dict[str, Any],
+        now: float,
+        *,
+        keeps_clock: bool = False,
+    ) -> None:
         if timer := self._timers.get(endpoint):
             timer.on_sent(token, now, is_write=service in WRITES)
-        raw = write_request(service, data, self._lamport.send(), time.time(), self._config.timestamp)
+        clock = self._lamport.value if keeps_clock else self._lamport.send()
+        raw = write_request(service, data, clock, time.time(), self._config.timestamp)
         send(self._connections[endpoint].socket, (token, DELIMITER, raw))
 
     def _parse_reply(self, endpoint: Endpoint, frames: list[bytes], now: float) -> Iterator[Reply]:

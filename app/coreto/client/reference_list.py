@@ -7,19 +7,20 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Sequence
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any
 
 import msgspec
 
 from coreto.client.direct_requests import Answer, ask_direct
 from coreto.client.errors import ClientError, RefusedError
-from coreto.client.unreadable import reading_reply
+from coreto.client.unreadable import unreadable_reply
 from coreto.net import cancellation
 from coreto.net.sockets import Context
 from coreto.net.threads import ThreadGroup
 from coreto.texts import _
-from coreto.wire.replies import list_maps, read_list_row
+from coreto.wire.envelope import UnreadableReplyError
+from coreto.wire.replies import read_list_row
 from coreto.wire.timestamps import TimestampKind
 
 PARALLEL_REQUESTS_MAX = 16
@@ -48,19 +49,27 @@ class ServerAnswer(msgspec.Struct, frozen=True):
 
 
 def read_list(rows: object) -> list[ListedServer]:
-    """Parse the list that a reference sent; return the servers in order of rank. Raise `UnreadableReplyError` if
-    none of its rows can be read."""
-    typed_rows = map(read_list_row, list_maps(rows) if isinstance(rows, list) else ())
+    """Parse the list that a reference sent; return the servers in order of rank."""
+    typed_rows = [read_list_row(row) for row in rows if isinstance(row, dict)] if isinstance(rows, list) else []
     servers = [ListedServer(row.name, row.rank, row.address, row.is_coordinator) for row in typed_rows]
     return sorted(servers, key=lambda server: (server.rank, server.name))
 
 
 def ask_list(context: Context, reference: str, timestamp: TimestampKind = "float") -> list[ListedServer]:
     """Return the list of live servers from the reference at this address; raise `ClientError` if the reference does not
-    answer."""
-    answer = ask_direct(context, reference, "list", timestamp=timestamp)
-    with reading_reply(reference, "list"):
-        return read_list(list_maps(answer.data.get("list")))
+    answer. Rows that can't be read are left out, with a warning."""
+    rows = ask_direct(context, reference, "list", timestamp=timestamp).data.get("list")
+    servers = read_list(rows)
+    if rows and (not isinstance(rows, list) or len(servers) < len(rows)):
+        _warn_once(str(unreadable_reply(reference, "list", UnreadableReplyError("servers", rows))))
+    return servers
+
+
+@lru_cache(maxsize=1)
+def _warn_once(text: str) -> None:
+    import logging  # few programs ever get here
+
+    logging.getLogger("coreto").warning(text)
 
 
 def find(servers: Iterable[ListedServer], name_or_rank: str) -> ListedServer:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import errno
 import ipaddress
+import re
 import socket
 
 from coreto.net.host_names import LOOKUP_SECONDS, look_up
@@ -33,7 +34,8 @@ def host_of(address: str) -> str:
 def port_of(address: str) -> int | None:
     """Return the port in `tcp://HOST:PORT`, or None for any other string."""
     port = address.rpartition(":")[2]
-    return int(port) if address.startswith("tcp://") and port.isdecimal() else None
+    is_number = re.fullmatch(r"\d{1,20}", port)  # `int` refuses thousands of digits
+    return int(port) if address.startswith("tcp://") and is_number else None
 
 
 def with_host(address: str, host: str) -> str:

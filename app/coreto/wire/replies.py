@@ -128,7 +128,7 @@ class ClassStatus(msgspec.Struct, frozen=True):
 class TopicAuthor(msgspec.Struct, frozen=True):
     """A value of the `authors` in a reply to `channels`."""
 
-    user: str
+    user: object
 
 
 # Replies of the reference.
@@ -146,10 +146,9 @@ class ListRow(msgspec.Struct, frozen=True):
 
 
 def list_maps(value: object) -> list[dict[str, Any]]:
-    """Return the rows of the `list` in a reply as maps, for a client that shows them. A plain name counts as a row.
-    Raise `UnreadableReplyError` if there is something, but no row."""
-    rows = value if isinstance(value, list) else []
-    maps = [{"name": row} if isinstance(row, str) else row for row in rows if isinstance(row, dict | str)]
+    """Return the rows of the `list` in a reply that are maps. Raise `UnreadableReplyError` if there is something, but
+    no such row."""
+    maps = [row for row in value if isinstance(row, dict)] if isinstance(value, list) else []
     if value and not maps:
         raise UnreadableReplyError("servers", value)
     return maps

@@ -1,64 +1,70 @@
 """Finds out whether a broker has another server for a write whose reply was unreadable (protocol.md §4).
 
-An external server executes every copy of a write, so it must not get a second one. But a student's broker hands
-requests to its servers in turn, and the next one may work. No reply says who sent it, so we send *probes*: rounds of
-harmless reads, all at once. One server answers them in order, and alike. Anything else shows that there are several.
+An external server executes every copy of a write, so the only one must not get a second copy. But a student's broker
+hands requests to its servers in turn, and the next one may work. No reply says who sent it, so we send *probes*: rounds
+of harmless reads, all at once and with the same Lamport clock. One server answers them in order, with the same content,
+and with a clock that rises every time or never. Anything else shows that there are several.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from itertools import groupby, pairwise
+from typing import Any
+
+from coreto.wire.envelope import names_in
+from coreto.wire.timestamps import as_clock, as_seconds
 
 PROBE_SERVICE = "users"
 PROBES_PER_ROUND = 12
 """A multiple of 2, 3, 4 and 6, so that a round doesn't change whose turn it is."""
 ROUNDS_MAX = 4
-"""Servers with equal replies differ only in timing, and may answer one round in order by chance."""
+"""Servers with equal replies and no clock differ only in timing, and may answer one round in order by chance."""
+ROUNDS_WITH_CLOCKS = 2
+"""The second round brings all servers to our clock, so that two of them answer with the same value."""
 ROUNDS_SECONDS = 0.5
 """No further round begins after this time: a slow server must not get a long queue."""
 
 
 class ServerCount:
-    """One count of the servers behind a broker."""
+    """Whether a broker has one server or several."""
 
     def __init__(self, number: int, now: float, deadline: float) -> None:
         self.number = number
         """Takes the place of a request's number in the tokens of the probes."""
         self.deadline = deadline
-        self.at_least = 1
+        self.has_several = False
         self.is_done = False
         self._began_at = now
         self._unsent = range(PROBES_PER_ROUND)
-        self._signatures: dict[int, Hashable] = {}
-        """What each probe's reply looked like."""
+        self._replies: dict[int, dict[str, Any]] = {}
 
     def take_probes(self) -> range:
         """Return the numbers of the probes to send now."""
         probes, self._unsent = self._unsent, range(0)
         return probes
 
-    def on_reply(self, probe: int, signature: Hashable, now: float) -> None:
-        if self.is_done or probe in self._signatures:
+    def on_reply(self, probe: int, data: dict[str, Any], now: float) -> None:
+        """`data` is empty if the reply was unreadable."""
+        if self.is_done or probe in self._replies:
             return
-        has_overtaken_another = probe != len(self._signatures)
-        self._signatures[probe] = signature
-        self.at_least = max(self.at_least, self._period(), 2 if has_overtaken_another else 1)
-        answered = len(self._signatures)
-        if answered % PROBES_PER_ROUND:
+        self.has_several |= probe != len(self._replies)  # it has overtaken another
+        self._replies[probe] = data
+        rounds, rest = divmod(len(self._replies), PROBES_PER_ROUND)
+        if rest:
             return
-        may_go_on = answered < ROUNDS_MAX * PROBES_PER_ROUND and now < self._began_at + ROUNDS_SECONDS
-        if self.at_least == 1 and may_go_on:
-            self._unsent = range(answered, answered + PROBES_PER_ROUND)
-        else:
-            self.is_done = True
+        replies = list(self._replies.values())[-PROBES_PER_ROUND:]
+        rises = sum(earlier < later for earlier, later in pairwise(as_clock(row.get("clock")) or 0 for row in replies))
+        # A single rise is no evidence: the "clock" may be the time in seconds.
+        self.has_several |= 1 < rises < PROBES_PER_ROUND - 1 or _take_turns(replies)
+        has_seen_enough = not any(replies) or rounds >= (ROUNDS_WITH_CLOCKS if rises > 1 else ROUNDS_MAX)
+        self.is_done = self.has_several or has_seen_enough or now >= self._began_at + ROUNDS_SECONDS
+        if not self.is_done:
+            self._unsent = range(len(self._replies), len(self._replies) + PROBES_PER_ROUND)
 
-    def _period(self) -> int:
-        """Return after how many probes the signatures repeat."""
-        period = 1
-        while not self._repeats_after(period) and period < PROBES_PER_ROUND:
-            period += 1
-        return period
 
-    def _repeats_after(self, period: int) -> bool:
-        distinct = {(probe % period, signature) for probe, signature in self._signatures.items()}
-        return len(distinct) == len({position for position, _signature in distinct})
+def _take_turns(replies: list[dict[str, Any]]) -> bool:
+    """Whether an earlier content or time returns. One server's content may change too, as after somebody's login. And
+    order says nothing, because Go shuffles its maps."""
+    contents = [(frozenset(data), frozenset(names_in(PROBE_SERVICE, data))) for data in replies]
+    times = [as_seconds(data.get("timestamp")) or 0.0 for data in replies]
+    return len(list(groupby(contents))) > len(set(contents)) or times != sorted(times)

@@ -13,7 +13,7 @@ one that was refused. Direct attempts have no such order. So if any attempt was 
 report a refusal as `unknown`: that attempt may still arrive and succeed.
 
 An unreadable reply comes from an external server. Behind a broker the next server may work, so the request is sent
-again at once, up to `UNREADABLE_MAX` times. A write is sent only as often as there are servers (`server_count`).
+again at once, up to `UNREADABLE_MAX` times. A write is sent again only if there are several (`server_count`).
 
 A client must never read an older state than it has seen (§8). For a read of the usual level, `session`, the broker
 ensures that, but it knows only the replies that it has passed on. So a read gets the level `linear` if it goes directly
@@ -22,7 +22,7 @@ to a server, or if this client has seen a higher log index in a server's reply t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable
 from math import inf
 from typing import Any
 
@@ -32,7 +32,7 @@ from coreto.core.client.round_trips import RoundTrips
 from coreto.core.client.server_count import PROBE_SERVICE, ServerCount
 from coreto.core.interfaces import Random
 from coreto.core.settings import Settings
-from coreto.wire.envelope import UnreadableReplyError, is_failure, names_in
+from coreto.wire.envelope import UnreadableReplyError, is_failure
 from coreto.wire.request_readers import read_index
 from coreto.wire.services import READS, WRITES
 
@@ -45,10 +45,9 @@ JITTER = 0.5
 ATTEMPTS_MAX = 1_000_000
 """Maximum attempts of one request. The *token* that matches a reply with its attempt holds both numbers: 7,000,002 is
 attempt 2 of request 7."""
-UNREADABLE_MAX = 3
-"""A request fails after this many unreadable replies."""
-COUNT_SECONDS = 30.0
-"""How long a count of the broker's servers stays valid."""
+UNREADABLE_MAX = 4
+"""A request fails after this many unreadable replies. Probes may change whose turn it is, so three servers need three
+attempts after the first."""
 
 _RETRYABLE_CODES = frozenset({"no_coordinator", "overloaded", "unknown"})
 """The errors after which a request is sent again."""
@@ -60,6 +59,8 @@ class Attempt(msgspec.Struct, frozen=True):
     token: int
     service: str
     data: dict[str, Any]
+    is_probe: bool = False
+    """Probes don't advance the Lamport clock (`server_count`)."""
 
 
 class RequestResult(msgspec.Struct, frozen=True):
@@ -151,7 +152,7 @@ class Session:
         number, attempt = divmod(token, ATTEMPTS_MAX)
         request = self._requests.get(number)
         if request is None:
-            self._on_probe_reply(token, (tuple(data), tuple(names_in(PROBE_SERVICE, data))), now)
+            self._on_probe_reply(token, data, now)
             return
         request.unreadable = None
         code = str(data.get("code", "refused")) if is_failure(data) else "ok"
@@ -178,7 +179,7 @@ class Session:
         number, attempt = divmod(token, ATTEMPTS_MAX)
         request = self._requests.get(number)
         if request is None:
-            self._on_probe_reply(token, None, now)
+            self._on_probe_reply(token, {}, now)
             return
         request.unreadable = error
         request.may_be_in_log = True
@@ -194,24 +195,24 @@ class Session:
             request.retry_at = now
 
     def _await_count(self, request: OpenRequest, now: float) -> None:
-        if self._server_count is None or now > self._server_count.deadline + COUNT_SECONDS:
+        if self._server_count is None or now > self._server_count.deadline:
             self._last_number += 1
             self._server_count = ServerCount(self._last_number, now, now + self._settings.client_attempt)
         request.awaits_count = True
         request.retry_at = now if self._server_count.is_done else self._server_count.deadline
 
-    def _on_probe_reply(self, token: int, signature: Hashable, now: float) -> None:
+    def _on_probe_reply(self, token: int, data: dict[str, Any], now: float) -> None:
         number, probe = divmod(token, ATTEMPTS_MAX)
         count = self._server_count
         if count is None or number != count.number:
             return  # a late reply to a request that has ended
-        count.on_reply(probe, signature, now)
+        count.on_reply(probe, data, now)
         for request in self._requests.values():
             if request.awaits_count and count.is_done:
                 request.retry_at = now
 
-    def _has_untried_server(self, request: OpenRequest) -> bool:
-        return self._server_count is not None and self._server_count.at_least > request.unreadable_count
+    def _has_several_servers(self) -> bool:
+        return self._server_count is not None and self._server_count.has_several
 
     def _next_pause(self, request: OpenRequest) -> float:
         if request.code != "overloaded":
@@ -242,7 +243,7 @@ class Session:
         for request in list(self._requests.values()):
             if now >= request.deadline + self._round_trips.allowance:
                 self._finish(request, _code_at_timeout(request))
-            elif now >= request.retry_at and request.awaits_count and not self._has_untried_server(request):
+            elif now >= request.retry_at and request.awaits_count and not self._has_several_servers():
                 self._finish(request, "unknown")
             elif now >= request.retry_at:
                 request.awaits_count = False
@@ -272,7 +273,8 @@ class Session:
             attempts.append(Attempt(token, request.service, data))
         self._unsent.clear()
         if count := self._server_count:
-            attempts += [Attempt(count.number * ATTEMPTS_MAX + n, PROBE_SERVICE, {}) for n in count.take_probes()]
+            tokens = [count.number * ATTEMPTS_MAX + probe for probe in count.take_probes()]
+            attempts += [Attempt(token, PROBE_SERVICE, {}, is_probe=True) for token in tokens]
         return attempts
 
     def ended(self) -> list[RequestResult]:
