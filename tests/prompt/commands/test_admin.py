@@ -14,9 +14,12 @@ from coreto.prompt.session import ChatSession
 from tests.support.observations import observed
 
 
-@pytest.mark.parametrize("line", ["/hold-election", "/announce s1", "/bots 2"])
-def test_student_cannot_change_the_cluster(chat, line):
-    with pytest.raises(ChatError, match="whoever runs the cluster"):
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [("/hold-election", "Only the teacher"), ("/announce s1", "Only the teacher"), ("/bots 2", "needs `coreto up`")],
+)
+def test_student_cannot_change_the_cluster(chat, line, reason):
+    with pytest.raises(ChatError, match=reason):
         execute(ChatSession(chat), line)
 
 
