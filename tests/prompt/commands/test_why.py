@@ -118,7 +118,7 @@ def test_why_command_suggests_the_journal_flag_if_an_entry_has_no_recorded_messa
 def test_why_command_gives_a_clear_error_if_the_journal_cannot_be_read(session):
     session.control = None
     for line in ("/why coordinator", "/trace"):
-        with pytest.raises(ChatError, match="cannot read the journal"):
+        with pytest.raises(ChatError, match="needs the journal that `coreto up` keeps"):
             execute(session, line)
 
 
