@@ -103,6 +103,47 @@ def test_rule_that_was_broken_before_the_crash_stays_wrong():
     assert (verdicts["P1"].result, verdicts["P26"].result) == ("fragile", "wrong")
 
 
+def restarting(request_count, *, bots_wait):
+    """Return a variation in which a server crashes once on a bot's request, and its restart policy brings it back."""
+
+    class Restarts:
+        class World:
+            has_died = False
+
+            def handle(self, host, handler, frames, message):
+                is_due = host == "server-1" and self.running[host].count >= request_count and not self.has_died
+                if not (is_due and message and message["op"] in ("login", "channels", "channel", "publish")):
+                    return super().handle(host, handler, frames, message)
+                self.has_died = True
+                self.exit(host, 1)
+                self.time += 0.5
+                self.start(host)
+                return None
+
+            def through_broker(self, name, *arguments):
+                if name in self.bots and name not in self.running:
+                    return None
+                had_died = self.has_died
+                reply = super().through_broker(name, *arguments)
+                if bots_wait and self.has_died and not had_died:
+                    self.running.pop(name, None)
+                return reply
+
+    return Variation(Restarts)
+
+
+@pytest.mark.parametrize(("defect", "rule"), [("RareHeartbeat", "P26"), ("OtherTopic", "P14")])
+def test_server_that_came_back_from_a_crash_excuses_no_later_defect(defect, rule):
+    verdicts = verdicts_of(named(defect)._replace(disguises=(restarting(1, bots_wait=False),)))
+    assert (verdicts["P1"].result, verdicts[rule].result) == ("no verdict", "wrong")
+
+
+def test_bot_that_still_waits_for_a_restarted_server_is_not_wrong():
+    verdicts = verdicts_of(named(part=2)._replace(disguises=(restarting(4, bots_wait=True),)))
+    assert verdicts["P1"].result == "no verdict"
+    assert "wrong" not in {verdict.result for verdict in verdicts.values()}
+
+
 class DiesOfALogin:
     class Server:
         def on_login(self, request):

@@ -274,17 +274,33 @@ class Timeline:
     def needed_crash(self) -> TapInput | None:
         """The first crash of a program that others depend on, whatever caused it.
 
-        Nobody waits for a client, or for a program that was started again before it had exchanged any message.
+        Nobody waits for a client, for a program that was started again before it had exchanged any message, or for a
+        server that came back and left nobody waiting. Any other program takes everyone's messages or ranks with it.
         """
         for entry in self.exits:
             role = self.presumed_role(entry.name)
-            if not entry.number or role == "client":
+            if not entry.number or role == "client" or (role == "server" and self._has_recovered(entry)):
                 continue
             earlier_messages = (message for message in self.messages if message.time <= entry.time)
             was_in_use = any(entry.name in (message.sender, message.receiver) for message in earlier_messages)
             if was_in_use or (role != "unknown" and entry.name in self.exited_containers):
                 return entry
         return None
+
+    def _has_recovered(self, crash: TapInput) -> bool:
+        """Whether a program soon started again, and everyone who lost a request meanwhile has sent another."""
+        restart_time = next((time for time in self.starts_of(crash.name) if time >= crash.time), NEVER)
+        if restart_time - crash.time > RESTART_SECONDS:
+            return False
+        last_requests = {
+            (message.sender, message.receiver): message
+            for message in self.direct_messages
+            if message.pattern == "request" and message.sender != VISITOR
+        }
+        return not any(
+            request.number not in self.replies and crash.time - CAUSE_SECONDS < request.time <= restart_time
+            for request in last_requests.values()
+        )
 
     def _is_excused(self, entry: TapInput) -> bool:
         request = self.fatal_request(entry)
