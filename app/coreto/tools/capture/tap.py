@@ -80,7 +80,7 @@ class Tap:
         `after` is a tap that has read the beginning of the same capture (the preview in `files`). This tap takes over
         its hosts and conclusions, so that they hold from the first message on. `layout` is then ignored.
 
-        `has_direct` is false if the system is known to have no direct messages.
+        `has_direct` is false if the system's assignment has no direct messages.
         """
         self.messages = 0
         self._corrections = corrections = corrections or Corrections()

@@ -156,6 +156,19 @@ def test_edition_without_direct_messages_reads_a_channel_named_after_its_bot_as_
     assert (report.results()["P14"], report.results()["P19"]) == ("ok", "ok")
 
 
+def test_direct_messages_that_a_group_adds_as_an_extra_do_not_count_as_channel_changes():
+    class AlsoWritesToUsers:
+        class Bot:
+            def cycle(self):
+                yield from super().cycle()
+                self.world.subscribe(self.name, self.user)
+                self.request("message", src=self.user, dst=self.user, text=self.text())
+
+    report = report_of(recording_of(planted(AlsoWritesToUsers, 4)))
+    assert "direct" in {row.meaning for row in report.reading}
+    assert report.results()["P19"] == "ok"
+
+
 def test_tap_and_checker_match_only_whole_names_in_topics_with_a_terminator():
     recording = recording_of(planted(UserInsideATopic, 4))
     assert set(report_of(recording).results().values()) == {"ok"}

@@ -231,8 +231,7 @@ class ClientProtocol:
         for shape in remaining_shapes:
             # `is_needed`: this shape is the only one that could list channels, or the only one that could create them.
             self._find_login(shape, is_needed=[shape] in (listing_shapes, list(introduced_paths)))
-        if self._has_direct:
-            self._find_direct()
+        self._find_direct()
         for shape in self._shapes_without_form():
             if other_form := self._list_or_create_form(shape, listing_shapes, introduced_paths.get(shape)):
                 self.forms[shape] = other_form
@@ -259,12 +258,25 @@ class ClientProtocol:
             self.users |= self._values(shape, user)
 
     def _find_direct(self) -> None:
-        """Turn a request to publish into a direct message if its channels are users, or its name says so."""
+        """Turn a request to publish into a direct message if its channels are users, or its name says so.
+
+        If the assignment has none, a channel may just be named after a bot. But a group may add them as an extra.
+        """
         for shape, form in self.forms.items():
             values = self._values(shape, form.channel)
-            if form.act == "publish" and ((values and values <= self.users) or self._is_named_direct(shape)):
+            goes_to_users = bool(values) and values <= self.users
+            if self._has_direct:
+                is_direct = goes_to_users or self._is_named_direct(shape)
+            else:
+                is_direct = goes_to_users and self._senders_publish_otherwise(shape)
+            if form.act == "publish" and is_direct:
                 form.act = "direct"
                 self.channels -= values
+
+    def _senders_publish_otherwise(self, shape: Shape) -> bool:
+        senders = {exchange.wire.sender for exchange in self._groups[shape]}
+        others = (other for other, form in self.forms.items() if other != shape and form.act == "publish")
+        return any(exchange.wire.sender in senders for other in others for exchange in self._groups[other])
 
     def _is_named_direct(self, shape: Shape) -> bool:
         """Whether its name means a direct message. If no other request publishes, `message` is just the word for a
