@@ -207,6 +207,16 @@ TAGS = {NONE}
     assert search_with(f"assert {' and '.join(checks)}", top).test_level(1, range(2)) is None
 
 
+def test_hashing_an_object_does_not_keep_it_in_memory():
+    line = "data = []; count = sys.getrefcount(data); {Letter(1, data)}; assert sys.getrefcount(data) == count"
+    assert search_with(line, "import sys\n").test_level(1, range(1)) is None
+
+
+def test_objects_with_slots_keep_their_hashes():
+    line = "tags = [Tag(), Tag()]; assert {*tags} == {*tags}; self.store(first=tags.index({*tags}.pop()))"
+    assert search_with(line, "class Tag: __slots__ = ()\n").test_level(1, range(2)) is None
+
+
 def test_unstable_run_is_not_blamed_on_shared_memory():
     search = search_with("self.store(luck=random.SystemRandom().random())", "import random\n")
     with pytest.raises(FailureError) as raised:
@@ -220,6 +230,13 @@ def test_crowded_folder_still_gives_the_files_that_the_code_names():
     files = project_files_on_disk(Path("mine.py"), "'logging.conf', 'logs/big.log'")
     assert (len(files), files[Path("logging.conf")], files[Path("logs")]) == (COPIES_MAX, b"x", None)
     assert Path("logs/big.log") not in files
+
+
+def test_other_file_system_below_the_current_folder_is_not_read(monkeypatch):
+    write(".", {"proc/kmsg": "", "logs/node.log": "", "work/mine.py": ""})
+    monkeypatch.setattr("os.path.ismount", lambda path: Path(path).name == "proc")
+    files = project_files_on_disk(Path("work/mine.py"), "")
+    assert {path.as_posix() for path in files} == {"logs", "logs/node.log", "proc", "work"}
 
 
 def table(files, capsys, *flags):

@@ -68,7 +68,8 @@ def _is_worth_copying(path: Path) -> bool:
 
 
 def _entries_below(top: Path) -> Iterator[Path]:
-    """Yield the entries that aren't hidden, level by level. Links and virtual environments are not entered."""
+    """Yield the entries that aren't hidden, level by level. Links, virtual environments and other file systems are not
+    entered: in a container, the current folder is often `/`, and reading a file in `/proc` may never end."""
     folders = deque([top])
     while folders:
         with suppress(OSError), os.scandir(folders.popleft()) as listing:
@@ -78,4 +79,5 @@ def _entries_below(top: Path) -> Iterator[Path]:
             for entry in entries:
                 if not entry.name.startswith((".", "__pycache__")):
                     yield Path(entry)
-                    folders += [Path(entry)] if entry.is_dir(follow_symlinks=False) else []
+                    if entry.is_dir(follow_symlinks=False) and not os.path.ismount(entry):
+                        folders.append(Path(entry))

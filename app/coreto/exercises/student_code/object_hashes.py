@@ -6,14 +6,34 @@ of a tie in `min(objects, key=…)`. Here an object's hash depends only on how m
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable
 from typing import cast
 
 from coreto.exercises.node import Node
 from coreto.exercises.student_code.monitor import Monitor
 
-_Hashes = dict[int, tuple[int, object]]
-"""The hash of each object, by its `id`. The entry keeps the object alive, so that no other can take its address."""
+
+class _Hashes:
+    """The hashes that one node, or the modules' top level, has handed out."""
+
+    def __init__(self, *, is_constant: bool) -> None:
+        self._is_constant = is_constant
+        self._count = 0
+        self._by_id: dict[int, tuple[int, Callable[[], object]]] = {}
+        """Each hash with a reference to its object, because a later object may get the same address."""
+
+    def find(self, value: object) -> int | None:
+        entry = self._by_id.get(id(value))
+        return entry[0] if entry and entry[1]() is value else None
+
+    def add(self, value: object) -> int:
+        # Consecutive hashes would make every set look like a queue, and hide code that relies on that.
+        number = hash((self._count, self._is_constant))
+        self._count += 1
+        # A strong reference counts against the solution's memory limit, but `__slots__` may allow no other.
+        self._by_id[id(value)] = number, weakref.ref(value) if type(value).__weakrefoffset__ else lambda: value
+        return number
 
 
 class ObjectHashes:
@@ -22,7 +42,7 @@ class ObjectHashes:
     def __init__(self, monitor: Monitor, is_loading: Callable[[], bool]) -> None:
         self._monitor = monitor
         self._is_loading = is_loading
-        self._of_constants: _Hashes = {}
+        self._of_constants = _Hashes(is_constant=True)
         """For the objects that a module's top level has hashed. They outlive every run."""
         self._method: object = lambda value: self._hash(value)  # noqa: PLW0108 -- a bound method would not get `value`
 
@@ -39,10 +59,12 @@ class ObjectHashes:
         return defined
 
     def _hash(self, value: object) -> int:
-        hashes = self._of_constants
-        if id(value) not in hashes and not self._is_loading():
-            hashes = cast(_Hashes, self._monitor.caches.setdefault(self, {}))
-        if id(value) not in hashes:
-            # Consecutive hashes would make every set look like a queue, and hide code that relies on that.
-            hashes[id(value)] = hash((len(hashes), hashes is self._of_constants)), value
-        return hashes[id(value)][0]
+        if (number := self._of_constants.find(value)) is not None:
+            return number
+        if self._is_loading():
+            return self._of_constants.add(value)
+        if self not in self._monitor.caches:
+            self._monitor.caches[self] = _Hashes(is_constant=False)
+        hashes = cast(_Hashes, self._monitor.caches[self])
+        number = hashes.find(value)
+        return hashes.add(value) if number is None else number
