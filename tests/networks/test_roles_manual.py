@@ -46,6 +46,9 @@ class Recipe:
             self.code = machine.does(*words).split()[0]
         elif command == "status":
             machine.comes_to(*words)
+        elif command == "admin":
+            wait_until(lambda: len(re.findall(r"\bs\d\b", machine.does(*words))) >= 3, "three servers", SECONDS)
+            assert "someone else's" not in self.places["reference"].does(*words)
         elif command == "chat":
             wait_until(lambda: any("was elected" in one.text for one in self.windows.values()), "an election", SECONDS)
             machine = self.places["broker"] if "prof" in words else machine
@@ -62,7 +65,7 @@ class Recipe:
 
 
 def test_recipe_has_the_same_commands_in_both_languages():
-    assert len(recipe("en")) == 10
+    assert len(recipe("en")) == 11
     assert recipe("pt") == recipe("en")
 
 

@@ -197,12 +197,13 @@ def topic(text: str) -> str:
     return _clean(text, clean_channel if " " not in text else clean_name)
 
 
-def moment(text: str) -> float:
-    """Convert a time to Unix seconds. For the formats, see `read_moment`."""
+def moment(text: str) -> float | None:
+    """Convert a time to Unix seconds. For the formats, see `read_moment`. `now` becomes None, because the command
+    takes a while to find its server."""
     from coreto.output.dates import MomentError, read_moment  # imported late, to keep --help quick
 
     try:
-        return read_moment(text)
+        return None if text == "now" else read_moment(text)
     except MomentError as error:
         raise ArgumentTypeError(str(error)) from None
 

@@ -37,6 +37,12 @@ def test_step_that_repeats_without_a_majority_is_printed_once_per_election():
     assert len(terminal.lines) == 2
 
 
+def test_winner_says_so_as_soon_as_it_wins():
+    terminal = Terminal()
+    terminal.story.on_event(RoleChanged(role="server", name="s1", state="coordinator", epoch=2, reason=""))
+    assert "s1 is the coordinator in epoch 2" in terminal.lines[0]
+
+
 @pytest.mark.parametrize(("seconds", "count"), [(0.001, 0), (-3.0, 1)])
 def test_only_a_noticeable_clock_correction_is_printed(seconds, count):
     terminal = Terminal()

@@ -1,11 +1,12 @@
 """Shell commands reach the user's own cluster, and say so when they use another."""
 
 import json
+import time
 
 import pytest
 
 from coreto.cli import main
-from coreto.cli.operate import control, find_cluster
+from coreto.cli.operate import control, find_cluster, find_roles
 from coreto.cli.parser import parse
 from coreto.launcher.data.running_roles import recorded_as_running
 from coreto.net.security import make_key
@@ -43,13 +44,33 @@ def test_commands_fall_back_to_a_cluster_on_the_default_ports_with_a_warning(nei
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "10.0.0.12", None])
-def test_status_looks_where_this_accounts_server_listens(monkeypatch, tmp_path, host):
+def test_commands_look_where_this_accounts_server_listens(monkeypatch, tmp_path, host):
     monkeypatch.setattr("platformdirs.user_data_dir", lambda *_names, **_options: str(tmp_path / "data"))
     monkeypatch.setattr(find_cluster, "listening", lambda _addresses: [])
-    monkeypatch.setattr(control, "own_addresses", lambda: ["10.0.0.12"])
-    monkeypatch.setattr(control, "listening", lambda addresses: [a for a in addresses if a == f"tcp://{host}:5610"])
-    with recorded_as_running(control.running_roles_folder(), "server", "5610", None):
+    monkeypatch.setattr(find_roles, "own_addresses", lambda: ["10.0.0.12"])
+    monkeypatch.setattr(find_roles, "listening", lambda addresses: [a for a in addresses if a == f"tcp://{host}:5610"])
+    monkeypatch.setattr(find_cluster, "follow_host", lambda _options: None)
+    options = parse(["admin", "list"])
+    with recorded_as_running(find_roles.running_roles_folder(), "server", "5610", None):
         assert control._host_of_other_cluster(parse(["status"])) == host
+        find_cluster.find_cluster(options, [])
+    assert options.host == (host or "127.0.0.1")
+
+
+@pytest.mark.parametrize(("role", "port", "warnings"), [("reference", "5560", 0), ("server", "5610", 1)])
+def test_own_role_on_a_default_port_is_not_called_someone_elses(neighbour, capsys, role, port, warnings):
+    with recorded_as_running(find_roles.running_roles_folder(), role, port, None):
+        port_for("admin", "list")
+    assert capsys.readouterr().err.count("may be someone else's") == warnings
+
+
+def test_now_means_the_moment_at_which_the_clock_is_set(capsys):
+    with taught_cluster() as (cluster, _phones):
+        flags = ["--base-port", cluster.broker.rpartition(":")[2], "--json"]
+        assert parse(["admin", "set-clock", "--server", "s1", "--time", "now"]).time is None
+        began_at = time.time()
+        assert main(["admin", "set-clock", "--server", "s1", "--time", "now", *flags]) == 0
+        assert began_at <= json.loads(capsys.readouterr().out)["time"] <= time.time()
 
 
 @pytest.mark.parametrize("flags", [[], ["--proxy", "tcp://127.0.0.1:7002"], ["--reference", "tcp://127.0.0.1:7005"]])
@@ -59,7 +80,7 @@ def test_own_brokers_key_is_not_used_for_a_role_that_the_user_names(monkeypatch,
     monkeypatch.setattr(find_cluster, "follow_host", lambda _options: None)
     key, arguments = make_key(), ["admin", "announce", "--coordinator", "s1", *flags]
     options = parse(arguments)
-    with recorded_as_running(control.running_roles_folder(), "broker", "5555", key):
+    with recorded_as_running(find_roles.running_roles_folder(), "broker", "5555", key):
         find_cluster.find_cluster(options, arguments)
     assert (options.join and options.join.code) == (None if flags else key.code)
 

@@ -66,7 +66,8 @@ def test_status_line_describes_a_clock_difference(session, offset, words):
         ),
         (
             viewed(conflict="'s9' foi anunciado", announced="s9"),
-            "'s9' was announced, but a majority elected 's3': the announcement changes nothing here.",
+            "'s9' was announced, but a majority elected 's3': the announcement changes nothing here. "
+            "The teacher clears this with /announce s3.",
         ),
         (viewed(), ""),
         (viewed(["s2", "s3"]), ""),

@@ -85,7 +85,9 @@ class RoleStory:
 
     def on_event(self, event: Event) -> None:
         if isinstance(event, RoleChanged) and (event.coordinator or event.state == "coordinator"):
-            self._step_times.clear()  # `ServerMessages` reports the outcome
+            self._step_times.clear()
+            if event.state == "coordinator":  # `ServerMessages` reports the outcome too, but up to a second later
+                self.tell(f"{describe_event(event)}.")
         elif self._is_news(event):
             self.tell(f"{describe_event(event)}.")
 

@@ -6,6 +6,7 @@ If a server does not answer, the command prints the reason and fails.
 from __future__ import annotations
 
 import argparse
+import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -142,9 +143,9 @@ def hold_election(admin: Admin) -> int:
 def set_clock(admin: Admin) -> int:
     """Set the application clock of one server."""
     options = admin.options
-    server, new_time = set_clock_of(
-        admin.context, admin.live_servers(), options.server, options.time, admin.key, options.timestamp
-    )
+    servers, key = admin.live_servers(), admin.key
+    moment = time.time() if options.time is None else options.time
+    server, new_time = set_clock_of(admin.context, servers, options.server, moment, key, options.timestamp)
     result = clock_was_set(server.name, new_time)
     show(result, {"name": server.name, "rank": server.rank, "time": new_time}, as_json=admin.as_json)
     return 0

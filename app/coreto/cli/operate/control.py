@@ -14,22 +14,20 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
 from datetime import datetime
 
-from coreto.cli.launch.role_options import cluster_folder, default_server_folders, running_roles_folder
+from coreto.cli.launch.role_options import cluster_folder, default_server_folders
 from coreto.cli.operate.find_cluster import follow_host, locate_cluster, port_of, teacher_chat, warn_of_other_cluster
-from coreto.cli.operate.find_roles import address_of
+from coreto.cli.operate.find_roles import address_of, host_of_own_roles
 from coreto.cli.printing import CountingLine, show, show_failure
 from coreto.cli.statuses import DONE, FAILED
 from coreto.cli.windows_console import obeys_escapes
 from coreto.client.chat import NetworkChat
 from coreto.client.coordinator_search import POLL_INTERVAL, no_coordinator_error
-from coreto.client.directory import listening
 from coreto.client.errors import ClientError, RefusedError, UnreachableError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderLock
-from coreto.launcher.data.running_roles import running_roles
 from coreto.net import cancellation
-from coreto.net.own_address import LOOPBACK, host_of, own_addresses
+from coreto.net.own_address import LOOPBACK
 from coreto.output.control_characters import visible, write_lines
 from coreto.output.json_data import data_of
 from coreto.output.results import Done, Result
@@ -80,20 +78,12 @@ def _host_of_other_cluster(options: argparse.Namespace) -> str | None:
     if options.base_port != ports.BASE_PORT:
         is_own = info is not None and port_of(info["broker"]) in (None, options.base_port)
         return None if is_own else LOOPBACK
-    if info is None and (host := _host_of_own_roles()):
+    if info is None and (host := host_of_own_roles()):
         return host
     if info is not None or not other_address:
         return None
     warn_of_other_cluster(other_address)
     return LOOPBACK
-
-
-def _host_of_own_roles() -> str | None:
-    """Return the address at which this account's separately started roles listen. A server that has joined a lab
-    listens only on the lab's network."""
-    roles = running_roles(running_roles_folder())
-    addresses = [f"tcp://{host}:{role.port}" for role in roles for host in (LOOPBACK, *own_addresses())]
-    return next(map(host_of, listening(addresses)), None)
 
 
 def _naming_other_cluster(error: ClientError, options: argparse.Namespace) -> ClientError:

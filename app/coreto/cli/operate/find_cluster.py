@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from coreto.cli.launch.role_options import HostOptions, cluster_folder, own_routing_id, required_key, role_address
-from coreto.cli.operate.find_roles import address_of, find_roles, own_broker
+from coreto.cli.operate.find_roles import address_of, find_roles, host_of_own_roles, own_broker, runs_usual_role
 from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
 from coreto.client.chat import NetworkChat
@@ -112,7 +112,9 @@ def _use_own_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> b
                     folder=folder.path,
                 )
             )
-        if other_address and own_broker(options) is None:
+        if not other_address:
+            options.host = host_of_own_roles() or options.host
+        elif not runs_usual_role(options.base_port):
             warn_of_other_cluster(other_address)
         return False
     # If another machine has taken over the lab, use its broker.

@@ -22,7 +22,7 @@ from coreto.client.reference_list import ask_list
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.running_roles import RunningRole, running_roles
 from coreto.net.host_names import LOOKUP_SECONDS, look_up
-from coreto.net.own_address import host_of, is_here
+from coreto.net.own_address import LOOPBACK, host_of, is_here, own_addresses
 from coreto.net.sockets import Context, end_context, make_context
 
 FLAGS_AND_PORTS = {
@@ -110,3 +110,17 @@ def own_broker(options: argparse.Namespace) -> RunningRole | None:
     port = address.rpartition(":")[2]
     roles = running_roles(running_roles_folder())
     return next((role for role in roles if (role.role, role.port) == ("broker", port)), None)
+
+
+def host_of_own_roles() -> str | None:
+    """Return the address at which this account's separately started roles listen. A server that has joined a lab
+    listens only on the lab's network. A proxy is left out, because it knows no other role."""
+    roles = [role for role in running_roles(running_roles_folder()) if role.role != "proxy"]
+    addresses = [f"tcp://{host}:{role.port}" for role in roles for host in (LOOPBACK, *own_addresses())]
+    return next(map(host_of, listening(addresses)), None)
+
+
+def runs_usual_role(base_port: int) -> bool:
+    """Whether this account runs the broker or the reference on its usual port."""
+    usual = [str(base_port + offset) for offset in (ports.BROKER, ports.REFERENCE, ports.REFERENCE_OTHER)]
+    return any(role.port in usual for role in running_roles(running_roles_folder()))

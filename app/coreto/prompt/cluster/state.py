@@ -245,9 +245,9 @@ def describe_announcement(state: ClusterState, *, has_supervisor: bool) -> str:
     if not state.false_announcement:
         return ""
     conflict = _(SENTENCES["announced_other"], announced=state.false_announcement, coordinator=state.coordinator)
-    if not has_supervisor:
-        return conflict
-    return " ".join([conflict, _("To clear this, type /announce {name}.", name=state.coordinator)])
+    if has_supervisor:
+        return " ".join([conflict, _("To clear this, type /announce {name}.", name=state.coordinator)])
+    return " ".join([conflict, _("The teacher clears this with /announce {name}.", name=state.coordinator)])
 
 
 def _describe_silence(state: ClusterState, faults: FaultsInForce | None, *, keeps_trying: bool) -> str:
