@@ -154,6 +154,18 @@ def test_direct_chat_that_was_never_printed_shows_only_later_messages(old_messag
     assert shown(ana) == ["new"]
 
 
+def test_next_users_old_direct_messages_are_not_shown_as_new(ana, chat):
+    execute(ana, "/join @bia")
+    chat.mark_place("caio", "@bia", joined=True)
+    chat.message("caio", "bia", "old")
+    for line in ("/login caio", "/leave geral"):
+        execute(ana, line)
+    ana.arrivals.fetch_own_direct_messages()
+    chat.message("caio", "bia", "new")
+    ana.arrivals.fetch_own_direct_messages()
+    assert shown(ana) == ["new"]
+
+
 @pytest.mark.parametrize(
     "change",
     [
