@@ -367,6 +367,8 @@ def _may_show_private_text(session: ChatSession) -> bool:
     everything, and erasing the scrollback would hide nothing."""
     if session.chat.codes.of(session.user) or any(message.private for message in session.shown_messages):
         return True
+    if session.has_external_servers:  # a student's server protects no names
+        return False
     try:
         return bool(session.chat.protected_names())
     except ClientError:
