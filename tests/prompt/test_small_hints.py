@@ -89,11 +89,8 @@ def test_prompt_reports_that_the_cluster_was_stopped_in_its_own_terminal(session
 @pytest.mark.parametrize(
     ("line", "cause"),
     [
-        *(
-            (line, "for whoever runs the cluster")
-            for line in ("/invite", "/invite server", "/page", "/kill s1", "/heal")
-        ),
-        ("/faults", "cannot read the journal"),
+        *((line, "needs `coreto up`") for line in ("/invite", "/invite server", "/page", "/kill s1", "/heal")),
+        ("/faults", "needs the journal"),
         ("/up", "start the cluster with `coreto up`"),
     ],
 )

@@ -108,7 +108,7 @@ def test_diagram_of_an_election_or_kill_that_never_happened_gives_a_clear_error(
 
 def test_diagram_command_gives_a_clear_error_if_the_journal_cannot_be_read(session):
     session.control = None
-    with pytest.raises(ChatError, match="cannot read the journal"):
+    with pytest.raises(ChatError, match="needs the journal"):
         execute(session, "/diagram")
 
 
