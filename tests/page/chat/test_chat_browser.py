@@ -118,10 +118,13 @@ def _talk_directly(ana, prof):
 
 def _moderate(prof, ana, bia):
     bia.say("palavrão")
-    prof.message("palavrão").locator(".chat-more").click()
+    for one in (ana, prof):
+        one.message("palavrão").locator(".chat-more").click()
     prof.tap("Hide this message from everybody")
     for one in (prof, ana, bia):
         expect(one.message("palavrão")).to_have_count(0)
+    assert "palavrão" not in ana.page.locator(".chat-quote").inner_text()  # her menu was open meanwhile
+    ana.page.keyboard.press("Escape")
     prof.page.locator(".chat-said", has_text="bia").locator(".chat-more").click()
     prof.tap("Mute the author of this message")
     expect(bia.page.locator(".chat-rules")).to_contain_text("muted you")

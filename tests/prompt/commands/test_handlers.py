@@ -464,6 +464,16 @@ def test_renamed_channel_stays_joined_and_keeps_its_unread_count(run, session, c
     assert session.notices.take_news() == ["The channel estudo is now called prova.", "The topic of prova is: sexta"]
 
 
+def test_late_news_of_a_rename_does_not_repeat_the_history_under_the_new_name(run, session, chat):
+    run("/login ana")
+    run("/join estudo")
+    chat.change_channel("ana", "estudo", rename="prova")
+    chat.publish("bia", "prova", "once")
+    assert "<bia> once" in run("/join prova")
+    chat.arrived += [ChannelChange("estudo", "rename", "prova"), chat.rooms["prova"][-1]]
+    assert session.take_received() == []
+
+
 def test_message_goes_to_the_renamed_channel_even_if_a_new_channel_takes_the_old_name(run, chat):
     run("/login ana")
     run("/join estudo")
