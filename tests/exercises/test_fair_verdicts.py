@@ -207,6 +207,25 @@ TAGS = {NONE}
     assert search_with(f"assert {' and '.join(checks)}", top).test_level(1, range(2)) is None
 
 
+@pytest.mark.parametrize(
+    ("definition", "check"),
+    [
+        ("Vote = dataclass(frozen=True)(Vote)", "Vote(1) in {Vote(1)}"),
+        ("Vote = dataclasses.dataclass(Vote, unsafe_hash=True, slots=True)", "Vote(1) in {Vote(1)}"),
+        ("dataclass(Vote)", "Vote.__hash__ is None"),
+        ("dataclass(Vote, eq=False)", "not self.store(first={Vote(n) for n in range(30)}.pop().term)"),
+        ("class Pair(Vote, tuple):\n def __hash__(self): return super().__hash__()", "(1,) in {Pair([1])}"),
+        ("Pair = type('Pair', (Vote, tuple), {})", "(1,) in {Pair([1])}"),
+        ("class Log(Vote, list): __hash__ = object.__hash__", "len({Log(), Log()}) == 2"),
+        ("class Log(Vote, list): pass", "not isinstance(Log(), typing.Hashable)"),
+        ("@typing.runtime_checkable\nclass Log(typing.Protocol):\n def pop(self): ...", "isinstance([], Log)"),
+    ],
+)
+def test_repeatable_hash_never_replaces_the_one_that_python_would_use(definition, check):
+    top = f"import dataclasses, typing\nfrom dataclasses import dataclass\nclass Vote: term: int\n{definition}\n"
+    assert search_with(f"assert {check}", top).test_level(1, range(1)) is None
+
+
 def test_hashing_an_object_does_not_keep_it_in_memory():
     line = "data = []; count = sys.getrefcount(data); {Letter(1, data)}; assert sys.getrefcount(data) == count"
     assert search_with(line, "import sys\n").test_level(1, range(1)) is None

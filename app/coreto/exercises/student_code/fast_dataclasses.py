@@ -11,6 +11,8 @@ from functools import lru_cache, wraps
 from types import ModuleType
 from typing import Any
 
+from coreto.exercises.student_code.object_hashes import dataclass
+
 _ATOMS = frozenset({type(None), bool, int, float, str, bytes})
 
 
@@ -23,7 +25,7 @@ class _Box:
 
 def private_dataclasses() -> ModuleType:
     module = ModuleType("dataclasses")
-    vars(module).update(vars(dataclasses), asdict=asdict)
+    vars(module).update(vars(dataclasses), asdict=asdict, dataclass=dataclass)
     return module
 
 

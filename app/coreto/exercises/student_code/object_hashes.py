@@ -6,9 +6,11 @@ of a tie in `min(objects, key=…)`. Here an object's hash depends only on how m
 
 from __future__ import annotations
 
+import dataclasses
 import weakref
 from collections.abc import Callable
-from typing import cast
+from functools import partial, wraps
+from typing import Any, Protocol, cast
 
 from coreto.exercises.node import Node
 from coreto.exercises.student_code.monitor import Monitor
@@ -44,19 +46,31 @@ class ObjectHashes:
         self._is_loading = is_loading
         self._of_constants = _Hashes(is_constant=True)
         """For the objects that a module's top level has hashed. They outlive every run."""
-        self._method: object = lambda value: self._hash(value)  # noqa: PLW0108 -- a bound method would not get `value`
 
     def install(self, defined: object) -> object:
-        """Decorate a class. This runs after its own decorators, because `dataclass` keeps any hash that it finds."""
-        if isinstance(defined, type) and not issubclass(defined, type | Node):
-            # The hash that we gave to a mixin must not hide that of a later base, such as `tuple`.
-            methods = [vars(base).get("__hash__", self._method) for base in defined.__mro__]
-            pythons_choice = next(method for method in methods if method is not self._method)
-            if pythons_choice is object.__hash__:
-                type.__setattr__(defined, "__hash__", self._method)
-            elif defined.__hash__ is self._method:
-                type.__setattr__(defined, "__hash__", pythons_choice)
+        """Decorate a class, after its own decorators. In a protocol, `__hash__` would become a required member."""
+        if not isinstance(defined, type) or issubclass(defined, type | Node) or Protocol in defined.__bases__:
+            return defined
+        methods = (vars(base)["__hash__"] for base in defined.__mro__ if "__hash__" in vars(base))
+        if "__hash__" in vars(defined):
+            if defined.__hash__ is object.__hash__:
+                type.__setattr__(defined, "__hash__", lambda value: self._hash(value))  # noqa: PLW0108 -- a bound method would not get `value`
+        elif defined.__hash__ is object.__hash__:
+            type.__setattr__(defined, "__hash__", self._fallback_for(defined))
+        elif _owner_of(defined.__hash__) and next(method for method in methods if not _owner_of(method)) is None:
+            type.__setattr__(defined, "__hash__", None)  # `Hashable` looks no further than the first base with a hash
         return defined
+
+    def _fallback_for(self, owner: type) -> Callable[[object], int]:
+        """Return a `__hash__` that stands in only for `object`'s. In a mixin, it gives way to that of a later base."""
+
+        def fallback(value: object) -> int:
+            kind = type(value)
+            inherited: Any = super(owner, kind).__hash__ if owner in kind.__mro__ else object.__hash__  # type: ignore[arg-type]
+            return self._hash(value) if inherited is object.__hash__ else int(inherited(value))
+
+        vars(fallback)["fallback_of"] = owner
+        return fallback
 
     def _hash(self, value: object) -> int:
         if (number := self._of_constants.find(value)) is not None:
@@ -68,3 +82,22 @@ class ObjectHashes:
         hashes = cast(_Hashes, self._monitor.caches[self])
         number = hashes.find(value)
         return hashes.add(value) if number is None else number
+
+
+def _owner_of(method: object) -> object:
+    return getattr(method, "fallback_of", None)
+
+
+@wraps(dataclasses.dataclass)
+def dataclass(cls: Any = None, /, **options: Any) -> Any:  # noqa: ANN401 -- the standard signature
+    # If it is called after the class statement, the standard function would take the fallback for the student's hash.
+    if cls is None:
+        return partial(dataclass, **options)
+    fallback = vars(cls).get("__hash__")
+    if _owner_of(fallback) != cls:
+        return dataclasses.dataclass(cls, **options)
+    type.__delattr__(cls, "__hash__")
+    result = dataclasses.dataclass(cls, **options)
+    if result.__hash__ is object.__hash__:
+        type.__setattr__(result, "__hash__", fallback)
+    return result

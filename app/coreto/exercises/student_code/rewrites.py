@@ -4,6 +4,7 @@
   seed would not always produce the same run. Such a set is sorted instead. Sets of numbers and strings keep Python's
   own order, because the child process that runs the solution has a fixed hash seed.
 - Each class gets the decorator `__hashed__` (see `object_hashes`), for the other ways to read a set's order.
+  `dataclasses.dataclass` gets the version that knows about it, as `from dataclasses import dataclass` does.
 - Each `except` clause begins with `__caught__()`, which passes the exception to the `Monitor`. Otherwise the solution
   could swallow the `MemoryError` raised at the memory limit.
 """
@@ -17,6 +18,7 @@ from collections.abc import Callable, Iterator
 from enum import Enum
 from functools import partial
 
+from coreto.exercises.student_code.fast_dataclasses import private_dataclasses
 from coreto.exercises.student_code.monitor import Monitor
 from coreto.exercises.student_code.object_hashes import ObjectHashes
 from coreto.exercises.variables import describe
@@ -37,6 +39,8 @@ def rewrite(tree: ast.Module) -> None:
         elif isinstance(node, ast.ClassDef):
             location = node.decorator_list[0] if node.decorator_list else node
             node.decorator_list.insert(0, ast.copy_location(ast.Name("__hashed__", ast.Load()), location))
+        elif isinstance(node, ast.Attribute) and node.attr == "dataclass":
+            node.value = _call("__private__", node.value, node.value)
         elif isinstance(node, ast.ExceptHandler):
             node.body.insert(0, ast.copy_location(ast.Expr(_call("__caught__", node.body[0])), node.body[0]))
 
@@ -47,6 +51,7 @@ def inserted_functions(
     return {
         "__ordered__": partial(_in_repeatable_order, monitor),
         "__hashed__": ObjectHashes(monitor, is_loading).install,
+        "__private__": lambda value: private_dataclasses() if value is dataclasses else value,
         "__caught__": lambda: monitor.note_error(sys.exception()),
     }
 
