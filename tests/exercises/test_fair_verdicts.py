@@ -337,6 +337,15 @@ def test_canvas_name_is_split_into_student_id_and_file(name, parts):
 
 
 @pytest.mark.parametrize(
+    ("words", "ids"), [("ana bia caio", ["101", "102", "103"]), ("grupo grupo grupo", ["9001", "9002", "9003"])]
+)
+def test_three_numbers_in_every_canvas_name_begin_with_a_groups_only_if_the_names_share_a_word(words, ids):
+    names = [f"{word}_10{n}_900{n}_2212004{n}_lamport.py" for n, word in enumerate(words.split(), 1)]
+    uploads = uploads_in("submissions", names, lambda _name: True)
+    assert [uploads[name].platform_id for name in names] == ids
+
+
+@pytest.mark.parametrize(
     ("first", "second", "is_replaced"),
     [
         ("projeto-1.zip", "projeto-2.zip", False),
