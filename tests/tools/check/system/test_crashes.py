@@ -144,6 +144,53 @@ def test_bot_that_still_waits_for_a_restarted_server_is_not_wrong():
     assert "wrong" not in {verdict.result for verdict in verdicts.values()}
 
 
+def coming_back(victim, seconds, down_seconds=1.0, *, bots_wait=False):
+    """Return a variation in which the broker, the proxy or the reference crashes, and is soon started again."""
+
+    class ComesBack:
+        class World(dying(victim, seconds, bots_wait=bots_wait).World):
+            is_back = False
+
+            def is_dead(self, name):
+                return super().is_dead(name) and not self.is_back
+
+            def exit(self, name, status):
+                links = [key for key in self.links if key[1] == name]
+                super().exit(name, status)
+                if name != victim:
+                    return
+                topics = {one: list(own) for one, own in self.topics.items()}
+                self.run_timers_until(self.time + down_seconds)
+                self.is_back = True
+                self.start(name)
+                for one, host, port in links:
+                    if one in self.servers and one in self.running and host != "reference":
+                        sockets = ("REP", "DEALER") if host == "broker" else ("PUB", "XSUB")
+                        if port != self.proxy_ports[1]:
+                            self.link(one, sockets[0], host, sockets[1], port)
+                if name == "proxy":
+                    topics, self.topics = topics | self.topics, {}
+                    for one, topic in [(one, topic) for one, own in topics.items() for topic in own]:
+                        self.subscribe(one, topic)
+
+    return Variation(ComesBack)
+
+
+@pytest.mark.parametrize("victim", ["broker", "proxy", "reference"])
+@pytest.mark.parametrize(("defect", "rule"), [("RareHeartbeat", "P26"), ("PublishesNothing", "P14")])
+def test_other_program_that_came_back_from_a_crash_excuses_no_unrelated_defect(victim, defect, rule):
+    way = "late" if defect == "PublishesNothing" else "all"
+    verdicts = verdicts_of(named(defect, way=way, part=3)._replace(disguises=(coming_back(victim, 4),)))
+    assert (verdicts["P1"].result, verdicts[rule].result) == ("no verdict", "wrong")
+
+
+@pytest.mark.parametrize(("victim", "part"), [("broker", 2), ("proxy", 2), ("reference", 4)])
+def test_what_was_lost_during_a_restart_is_not_wrong(victim, part):
+    verdicts = verdicts_of(named(part=part)._replace(disguises=(coming_back(victim, 6, 14, bots_wait=True),)))
+    assert verdicts["P1"].result == "no verdict"
+    assert "wrong" not in {verdict.result for verdict in verdicts.values()}
+
+
 class DiesOfALogin:
     class Server:
         def on_login(self, request):

@@ -128,16 +128,18 @@ class Timeline:
         self._traffic = traffic
         self._events = self._until_end(recording.events)
         self._actions = self._until_end(actions)
+        self._earlier_facts: dict[float, Self] = {}
 
     def without(self, rows: Collection[str]) -> Self:
         """Return the facts recomputed without these inferred meanings."""
         return type(self)(self._recording, self.edition, rows, self.recorded_until)
 
-    @cached_property
-    def before_needed_crash(self) -> Self:
-        """The facts up to `needed_crash`, without the requests that were in flight."""
-        until = self.needed_crash.time - REPLY_MARGIN_SECONDS if self.needed_crash else NEVER
-        return type(self)(self._recording, self.edition, self.ignored_rows, min(until, self.recorded_until))
+    def before(self, crash: TapInput) -> Self:
+        """Return the facts up to a crash, without the requests that were in flight."""
+        until = min(crash.time - REPLY_MARGIN_SECONDS, self.recorded_until)
+        if until not in self._earlier_facts:
+            self._earlier_facts[until] = type(self)(self._recording, self.edition, self.ignored_rows, until)
+        return self._earlier_facts[until]
 
     def _until_end(self, items: list[_Timed]) -> list[_Timed]:
         return list(items) if self.end == NEVER else [item for item in items if item.time <= self.end]
@@ -271,25 +273,25 @@ class Timeline:
         return {entry.name for entry in self.crashes} & self.exited_containers
 
     @cached_property
-    def needed_crash(self) -> TapInput | None:
-        """The first crash of a program that others depend on, whatever caused it.
+    def needed_crashes(self) -> list[TapInput]:
+        """The crashes of the programs that others depend on, whatever caused them.
 
-        Nobody waits for a client, for a program that was started again before it had exchanged any message, or for a
-        server that came back and left nobody waiting. Any other program takes everyone's messages or ranks with it.
+        Nobody waits for a client, or for a program that was started again before it had exchanged any message.
         """
+        crashes = []
         for entry in self.exits:
             role = self.presumed_role(entry.name)
-            if not entry.number or role == "client" or (role == "server" and self._has_recovered(entry)):
+            if not entry.number or role == "client":
                 continue
             earlier_messages = (message for message in self.messages if message.time <= entry.time)
             was_in_use = any(entry.name in (message.sender, message.receiver) for message in earlier_messages)
             if was_in_use or (role != "unknown" and entry.name in self.exited_containers):
-                return entry
-        return None
+                crashes.append(entry)
+        return crashes
 
-    def _has_recovered(self, crash: TapInput) -> bool:
+    def has_recovered(self, crash: TapInput) -> bool:
         """Whether a program soon started again, and everyone who lost a request meanwhile has sent another."""
-        restart_time = next((time for time in self.starts_of(crash.name) if time >= crash.time), NEVER)
+        restart_time = self._restart_after(crash)
         if restart_time - crash.time > RESTART_SECONDS:
             return False
         last_requests = {
@@ -297,9 +299,21 @@ class Timeline:
             for message in self.direct_messages
             if message.pattern == "request" and message.sender != VISITOR
         }
-        return not any(
-            request.number not in self.replies and crash.time - CAUSE_SECONDS < request.time <= restart_time
-            for request in last_requests.values()
+        old_requests = [request for request in last_requests.values() if request.time <= restart_time]
+        # A client may give up on a dead broker without any of its attempts reaching the network.
+        if self.presumed_role(crash.name) == "broker" and any(old.receiver == crash.name for old in old_requests):
+            return False
+        return not any(old.number not in self.replies and old.time > crash.time - CAUSE_SECONDS for old in old_requests)
+
+    def _restart_after(self, crash: TapInput) -> float:
+        return next((time for time in self.starts_of(crash.name) if time >= crash.time), NEVER)
+
+    def is_proxy_restarting(self, time: float) -> bool:
+        """Whether a publication may be lost because the proxy crashed, and its subscriptions are not back yet."""
+        return any(
+            crash.time - REPLY_MARGIN_SECONDS < time < self._restart_after(crash) + CAUSE_SECONDS < NEVER
+            for crash in self.needed_crashes
+            if self.presumed_role(crash.name) == "proxy"
         )
 
     def _is_excused(self, entry: TapInput) -> bool:

@@ -135,6 +135,7 @@ def _calls_to_publish(facts: Facts, server: str, purpose: str) -> list[ClientCal
         served_call.call
         for served_call in served_calls
         if facts.is_fault_free(served_call.request.time, 2 * POLL_SECONDS)
+        and not facts.is_proxy_restarting(served_call.request.time)
     ]
     return [call for call in calls if call.purpose == purpose and call.is_accepted and call.channel != NOBODY]
 

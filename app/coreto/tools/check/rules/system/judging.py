@@ -29,6 +29,7 @@ from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, SystemRu
 from coreto.tools.check.rules.system.silent_programs import silent_programs
 from coreto.tools.check.system.facts import Facts
 from coreto.tools.check.system.reading import MeaningRow, reading_of
+from coreto.tools.check.system.record import TapInput
 from coreto.tools.check.system.timeline import CAUSE_SECONDS, Outage
 from coreto.tools.compose.plan import VISITOR
 
@@ -43,6 +44,15 @@ DEMANDS_ON_CONTENT = ("envelope", "format", "timestamp", "clock-field", "clock-s
 """Requirements on what a program sends or prints, for which it needs no other program."""
 DEMANDS_ON_FILES = ("storage", "message-storage", "own-files")
 """For these, a server needs no other server. It may still need the broker or the reference to start."""
+_DEMANDS_BETWEEN_SERVERS = ("clock-sync", "election", "announcement", "replication")
+DEMANDS_HURT_BY_RESTART = {
+    "server": (),
+    "broker": (),
+    "proxy": ("direct", "display", *_DEMANDS_BETWEEN_SERVERS),
+    "reference": ("rank", "list", *_DEMANDS_BETWEEN_SERVERS),
+}
+"""What a crash still excuses once the program is back and nobody waits for it. Publications are lost while the proxy is
+down, and nobody notices. The reference forgets the ranks and the list, by which servers find each other."""
 
 
 def conclusions(
@@ -146,24 +156,27 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
             _("However, the expected messages may be among those that Coreto could not interpret."),
             *conclusion.unless[:2],
         )
-    if facts.needed_crash and _needs(rule, facts.presumed_role(facts.needed_crash.name)):
-        return _unless_after_crash(rule, conclusion, facts, facts.needed_crash.name)
+    if crash := next((crash for crash in facts.needed_crashes if _may_explain(crash, rule, facts)), None):
+        return _unless_after_crash(rule, conclusion, facts, crash)
     return _unless_excused(conclusion, facts) if rule.counts_messages else conclusion
 
 
-def _needs(rule: SystemRule, crashed_role: str) -> bool:
+def _may_explain(crash: TapInput, rule: SystemRule, facts: Facts) -> bool:
+    role = facts.presumed_role(crash.name)
+    if role in DEMANDS_HURT_BY_RESTART and facts.has_recovered(crash):
+        return rule.demands[0] in DEMANDS_HURT_BY_RESTART[role]
     if rule.demands[0] in DEMANDS_ON_FILES:
-        return crashed_role != "server"
+        return role != "server"
     return rule.demands[0] not in DEMANDS_ON_CONTENT
 
 
-def _unless_after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts, crashed_name: str) -> Conclusion:
+def _unless_after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts, crash: TapInput) -> Conclusion:
     """Keep a `wrong` result only if the rule was already broken before the crash. Afterwards, a correct program may
     wait forever for the dead one, or for a third that is waiting for it."""
-    earlier_conclusion = _conclusion(rule, facts.before_needed_crash)
+    earlier_conclusion = _conclusion(rule, facts.before(crash))
     if earlier_conclusion.result == "wrong":
         return earlier_conclusion
-    reason = _("But {name} had crashed, which may be the cause.", name=crashed_name)
+    reason = _("But {name} had crashed, which may be the cause.", name=crash.name)
     return _as_question(conclusion, reason)._replace(needs=["P1"], fix="")
 
 
