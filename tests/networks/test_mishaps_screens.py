@@ -35,3 +35,9 @@ def test_screen_oracle_flags_false_statements_but_accepts_an_unknown_status(scre
 
 def test_screen_oracle_accepts_a_screen_that_matches_the_cluster_state():
     assert judge(HEALTHY, WHOLE) == ""
+
+
+def test_isolated_machine_may_call_its_server_alive_only_if_it_admits_that_it_has_no_quorum():
+    isolated = Screen("status", "no quorum: 1 of 3 servers reachable", states={"s1": "alive"})
+    assert judge(isolated, S1_CUT_OFF) == ""
+    assert "calls s1 alive" in judge(isolated._replace(text=""), S1_CUT_OFF)

@@ -146,8 +146,10 @@ def false_figures(screen, before, after, known_last):
 def false_states(screen, before, after, voters):
     """Yield the statements that are false once the faults have stood for `NOTICE_SECONDS`."""
     has_coordinator = before.coordinator and after.coordinator  # without one, a server that runs is just alive
+    # A machine that reaches only a minority can't know of a coordinator elsewhere, and says so for all its servers.
+    admits_no_quorum = "no quorum" in screen.text and screen.coordinator is None
     for name in sorted(voters - before.working - after.working):
-        if has_coordinator and screen.states.get(name) == "alive":
+        if has_coordinator and screen.states.get(name) == "alive" and not admits_no_quorum:
             yield f"calls {name} alive, but it hears no coordinator"
     if screen.says_all_is_well or "the whole log" in screen.text:
         if not before.coordinator and not after.coordinator:
