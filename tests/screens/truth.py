@@ -146,8 +146,8 @@ def ask_all(context, requests, seconds):
 
 
 def voters_of(statuses, former=frozenset()):
-    """Return the voters according to the server with the best log."""
-    members = [status for status in statuses.values() if status.get("voters")]
+    """Return the voters according to the server with the best log. One without a log knows only the first voters."""
+    members = [status for status in statuses.values() if status.get("voters") and (status["last"] or not former)]
     best = max(members, key=lambda status: (status["epoch"], status["last"]), default=None)
     return frozenset(best["voters"]) if best else former
 

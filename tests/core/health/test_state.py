@@ -200,3 +200,9 @@ def test_cut_links_between_followers_can_lower_the_number_of_tolerated_failures(
 def test_server_with_a_very_slow_disk_is_consistently_reported_as_unresponsive():
     checks = observed(cut_off=["s1"]), observed(["s2", "s3"])
     assert {state_of(seen, disk_delays={"s1": 3.0}).state_of("s1") for seen in checks} == {"unresponsive"}
+
+
+@pytest.mark.parametrize(("last", "voters"), [(0, ("s1", "lab-02", "lab-03")), (9, VOTERS)], ids=["wiped", "removed"])
+def test_wiped_voter_does_not_bring_back_the_clusters_first_voters(last, voters):
+    seen = observed(["lab-03"], has_coordinator=False, epoch=0, last=last)
+    assert tuple(state_of(replace(seen, known_voters=("s1", "lab-02", "lab-03"))).voters) == tuple(voters)

@@ -70,7 +70,7 @@ class _Assessment:
         self._coordinator = self._confirmed_coordinator()
         self._source = self._coordinator or newest
         """The server that knows most about the cluster."""
-        self._voter_names = self._source.voters if self._source else observations.known_voters
+        self._voter_names = _current_voters(self._source, observations.known_voters)
         # The supervisor's report may be newer than the confirmation, and show that the coordinator has lost its
         # majority since.
         if self._coordinator is not None and not self._may_lead(self._coordinator.name):
@@ -558,6 +558,15 @@ def _recency(status: ServerStatus) -> tuple[bool, int, int]:
     """Order statuses by how much their servers know: Coreto's before external ones, then by epoch, then by length of
     the log."""
     return bool(status.voters), status.epoch or 0, status.last or 0
+
+
+def _current_voters(source: ServerStatus | None, known_voters: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the voters that `source` names. But a server without a log knows only the cluster's first voters, and
+    they have changed if we know it as a voter and they don't include it."""
+    if source is None:
+        return known_voters
+    is_outdated = source.last == 0 and source.name in known_voters and source.name not in source.voters
+    return known_voters if is_outdated and source.voters else source.voters
 
 
 def _is_blank_among_blank(status: ServerStatus) -> bool:
