@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
+from coreto.client import connections as connections_module
 from coreto.client.connections import ConnectionConfig, Connections
 from coreto.client.directory import Directory
 from coreto.core.broker.rate_limit import BURST, MACHINE_BURST, REFUSAL_DELAY_MIN
@@ -173,12 +174,30 @@ def test_proof_of_the_owner_secret_is_never_sent_to_a_remote_machine(monkeypatch
     def may_enter(name):
         return Connections(
             None,
-            ConnectionConfig(broker, "tcp://reference:9", "either", "float", Directory(), name),
+            ConnectionConfig(
+                broker, "tcp://reference:9", "either", "float", Directory.of_servers({"s1": broker}), name
+            ),
             DEFAULTS,
             Lamport(),
         )._may_connect_to
 
     assert (may_enter(OWNER.new_routing_id)(address), may_enter(bytes)(address)) == (with_proof, without)
+
+
+@pytest.mark.parametrize(
+    ("address", "has_proof"),
+    [("tcp://teacher:2", True), (f"tcp://{HERE}:2", True), (f"tcp://{ELSEWHERE}:2", False), ("tcp://lab-02:2", False)],
+)
+def test_teacher_of_separate_roles_enters_a_remote_server_without_the_proof(monkeypatch, address, has_proof):
+    routing_ids = []
+    monkeypatch.setattr(connections_module, "Connection", lambda *arguments: routing_ids.append(arguments[-1]))
+    config = ConnectionConfig(
+        "tcp://teacher:1", "tcp://reference:9", "either", "float", Directory(), OWNER.new_routing_id
+    )
+    connections = Connections(None, config, DEFAULTS, Lamport())
+    assert connections._may_connect_to(address)
+    connections._open("server", address)
+    assert [bool(routing_id) for routing_id in routing_ids] == [has_proof]
 
 
 @pytest.mark.parametrize(("rate", "admitted"), [(1.0, 0), (0.0, 3 * BURST)])
