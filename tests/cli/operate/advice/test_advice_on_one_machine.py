@@ -151,7 +151,7 @@ def test_error_on_a_server_only_machine_suggests_a_working_status_command(data, 
     assert lock.take()
     said = run_cli("exec", "status", "--data", tmp_path).stderr
     lock.release()
-    (command,) = advised(said, "This machine only runs one", HOST="127.0.0.1")
+    _up, command = advised(said, "This machine only runs one", HOST="127.0.0.1")
     with running(plan(data=data)) as cluster:
         base_port = cluster.info()["broker"].rpartition(":")[2]
         assert "coordinator" in run_cli(*command, "--base-port", base_port).stdout
