@@ -11,6 +11,7 @@ import zmq
 
 from coreto.cli.clients import pubsub
 from coreto.client.connections import Connection
+from coreto.client.directory import Directory
 from coreto.net import host_names
 from coreto.net.host_names import NOWHERE, look_up, numeric_address
 from coreto.net.sockets import connected_socket
@@ -128,7 +129,7 @@ def test_sub_command_follows_a_name_to_its_new_address(names, context, monkeypat
 
     def subscribe():
         with suppress(KeyboardInterrupt):
-            pubsub.run_sub(Namespace(proxy_sub=f"tcp://lab-01:{port}", directory=None, topics=[""]))
+            pubsub.run_sub(Namespace(proxy_sub=f"tcp://lab-01:{port}", directory=Directory(), topics=[""]))
 
     with context.socket(zmq.XPUB) as old, context.socket(zmq.XPUB) as new, ThreadGroup() as threads:
         port = old.bind_to_random_port("tcp://127.0.0.1")
