@@ -23,7 +23,7 @@ SENTENCES = {
     "o": "coordinator",
     "d": "disks and committed",
     "e    ": "s2 has a majority",
-    "c   ": "s1 disagrees with the majority",
+    "c   ": "All the readings agree",  # the round with the wrong clock included s3, which has crashed since
     "t": "Textbook rule",
     "s": "coordinator",
 }
