@@ -103,8 +103,8 @@ def live(tmp_path, context):
             role = Role(tmp_path, f"life-{next(numbers)}", *arguments, "--lang", "en", **how)
             stack.callback(role.close)
             role.wait_said("is listening on")
-            found = re.search(r"tcp://127\.0\.0\.1:\d+", role.errors())
-            assert found
+            found = re.search(r"tcp://127\.0\.0\.1:\d+", role.errors().splitlines()[0])
+            assert found, role.errors()
             client = stack.enter_context(PlainClient(context, found[0], ANSWER_SECONDS, Ended(role)))
             # A server refuses all requests before it has joined a cluster.
             wait_until(lambda: client.ask("status").get("role") == "coordinator", "it coordinates")
@@ -115,8 +115,8 @@ def live(tmp_path, context):
 
 def assert_halted(life, *words):
     assert life.role.process.wait(ANSWER_SECONDS) == 1
-    # A server that has run for a second has also printed news, each with its time.
-    (sentence,) = [line for line in life.role.errors().splitlines()[1:] if not line[:2].isdigit()]
+    _address, *news, sentence = life.role.errors().splitlines()
+    assert all(line[:2].isdigit() for line in news), "only news, each with its time, comes before the error"
     assert sentence.startswith("s1 stopped for good: ")
     assert all(word in sentence for word in ("server.db", *words)), sentence
 

@@ -22,6 +22,7 @@ class Terminal:
     def __init__(self):
         self.lines, self.now = [], 100.0
         self.story = RoleStory(self.lines.append, lambda: self.now)
+        self.story.begin()
 
 
 def test_step_that_repeats_without_a_majority_is_printed_once_per_election():
@@ -35,6 +36,17 @@ def test_step_that_repeats_without_a_majority_is_printed_once_per_election():
     )
     terminal.story.on_event(FAILED_ROUND)
     assert len(terminal.lines) == 2
+
+
+def test_story_waits_until_the_role_has_printed_its_address():
+    lines = []
+    story = RoleStory(lines.append)
+    story.tell("early")
+    assert lines == []
+    story.begin()
+    story.tell("later")
+    story.begin()  # a joined server that is restarted
+    assert lines == ["early", "later"]
 
 
 def test_winner_says_so_as_soon_as_it_wins():

@@ -6,6 +6,7 @@ import math
 import sys
 import threading
 import time
+from collections import deque
 from collections.abc import Callable
 from functools import partial
 
@@ -72,7 +73,11 @@ def _print_as_json(event: Event) -> None:
 
 
 class RoleStory:
-    """Prints a separately started role's part in elections and clock rounds, at a limited rate. Thread-safe."""
+    """Prints a separately started role's part in elections and clock rounds, at a limited rate. Thread-safe.
+
+    Scripts read the role's address from its first line, but a lone server may win its election before that line is
+    printed. So the story waits for `begin`.
+    """
 
     def __init__(self, print_line: Callable[[str], None], clock: Callable[[], float] = time.monotonic) -> None:
         self._print_line = print_line
@@ -82,6 +87,15 @@ class RoleStory:
         """When each kind of election step last happened, since the server last had a coordinator."""
         self._period_ends_at = 0.0
         self._lines_in_period = 0
+        self._early_lines: deque[str] | None = deque(maxlen=LINES_MAX)
+        """The lines that wait for `begin`, or None after it."""
+
+    def begin(self) -> None:
+        """Print what has happened so far, and later lines at once."""
+        with self._lock:
+            for line in self._early_lines or ():
+                self._print_within_limit(line)
+            self._early_lines = None
 
     def on_event(self, event: Event) -> None:
         if isinstance(event, RoleChanged) and (event.coordinator or event.state == "coordinator"):
@@ -107,12 +121,18 @@ class RoleStory:
 
     def tell(self, line: str) -> None:
         with self._lock:
-            now = self._clock()
-            if now >= self._period_ends_at:
-                self._period_ends_at = now + LINES_SECONDS
-                self._lines_in_period = 0
-            self._lines_in_period += 1
-            if self._lines_in_period <= LINES_MAX:
-                self._print_line(line)
-            elif self._lines_in_period == LINES_MAX + 1:
-                self._print_line(_("Too much is happening to show it all: some lines will be skipped."))
+            if self._early_lines is None:
+                self._print_within_limit(line)
+            else:
+                self._early_lines.append(line)
+
+    def _print_within_limit(self, line: str) -> None:
+        now = self._clock()
+        if now >= self._period_ends_at:
+            self._period_ends_at = now + LINES_SECONDS
+            self._lines_in_period = 0
+        self._lines_in_period += 1
+        if self._lines_in_period <= LINES_MAX:
+            self._print_line(line)
+        elif self._lines_in_period == LINES_MAX + 1:
+            self._print_line(_("Too much is happening to show it all: some lines will be skipped."))

@@ -282,6 +282,7 @@ class _StandaloneRole(_RoleProgram):
 
     def on_ready(self, role: Worker) -> None:
         say(self._startup_notice(role))
+        self._story.begin()
         self._recorder = Recorder(role.name, self._all_sinks)
         self._close_contact_notices()
         self._contact_notices = ContactNotices(self._context, role, time.monotonic())
