@@ -217,6 +217,7 @@ TAGS = {NONE}
         ("class Pair(Vote, tuple):\n def __hash__(self): return super().__hash__()", "(1,) in {Pair([1])}"),
         ("Pair = type('Pair', (Vote, tuple), {})", "(1,) in {Pair([1])}"),
         ("class Log(Vote, list): __hash__ = object.__hash__", "len({Log(), Log()}) == 2"),
+        ("class Log(Vote, list): __hash__ = Vote.__hash__", "len({Log(), Log()}) == 2"),
         ("class Log(Vote, list): pass", "not isinstance(Log(), typing.Hashable)"),
         ("@typing.runtime_checkable\nclass Log(typing.Protocol):\n def pop(self): ...", "isinstance([], Log)"),
     ],
@@ -224,6 +225,15 @@ TAGS = {NONE}
 def test_repeatable_hash_never_replaces_the_one_that_python_would_use(definition, check):
     top = f"import dataclasses, typing\nfrom dataclasses import dataclass\nclass Vote: term: int\n{definition}\n"
     assert search_with(f"assert {check}", top).test_level(1, range(1)) is None
+
+
+@pytest.mark.parametrize(
+    "header", ["@dataclass(eq=False)\nclass Peer:", "@dataclass\nclass Peer:\n __hash__ = object.__hash__"]
+)
+def test_loop_over_a_set_of_dataclasses_that_hash_by_identity_does_not_follow_their_fields(header):
+    top = f"from dataclasses import dataclass\n{header}\n next: object = None\n"
+    line = "a = Peer(); a.next = a; assert [peer.next is a for peer in {a}] == [True]"
+    assert search_with(line, top).test_level(1, range(1)) is None
 
 
 def test_hashing_an_object_does_not_keep_it_in_memory():

@@ -66,8 +66,9 @@ class ObjectHashes:
 
         def fallback(value: object) -> int:
             kind = type(value)
-            inherited: Any = super(owner, kind).__hash__ if owner in kind.__mro__ else object.__hash__  # type: ignore[arg-type]
-            return self._hash(value) if inherited is object.__hash__ else int(inherited(value))
+            inherited: Any = super(owner, kind).__hash__ if owner in kind.__mro__ else None  # type: ignore[arg-type]  # mypy wants a class's name
+            # A later base without a hash is overruled, as in `class Log(Mixin, list): __hash__ = Mixin.__hash__`.
+            return self._hash(value) if inherited in (None, object.__hash__) else int(inherited(value))
 
         vars(fallback)["fallback_of"] = owner
         return fallback
@@ -82,6 +83,12 @@ class ObjectHashes:
         hashes = cast(_Hashes, self._monitor.caches[self])
         number = hashes.find(value)
         return hashes.add(value) if number is None else number
+
+
+def hashes_by_identity(kind: type) -> bool:
+    """Whether a class has `object`'s hash, or one that stands in for it."""
+    method: object = kind.__hash__
+    return method is object.__hash__ or getattr(method, "__module__", None) == __name__
 
 
 def _owner_of(method: object) -> object:

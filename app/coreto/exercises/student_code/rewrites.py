@@ -20,7 +20,7 @@ from functools import partial
 
 from coreto.exercises.student_code.fast_dataclasses import private_dataclasses
 from coreto.exercises.student_code.monitor import Monitor
-from coreto.exercises.student_code.object_hashes import ObjectHashes
+from coreto.exercises.student_code.object_hashes import ObjectHashes, hashes_by_identity
 from coreto.exercises.variables import describe
 
 _STABLE_TYPES: set[type] = {bool, int, float}
@@ -84,6 +84,6 @@ def _has_stable_hash(value: object) -> bool:
         return all(map(_has_stable_hash, value))
     if isinstance(value, Enum):
         return str in _STABLE_TYPES  # an enum member hashes by name or value
-    if dataclasses.is_dataclass(value) and type(value).__hash__ is not object.__hash__:
+    if dataclasses.is_dataclass(value) and not hashes_by_identity(type(value)):
         return all(_has_stable_hash(getattr(value, field.name, None)) for field in dataclasses.fields(value))
     return False
