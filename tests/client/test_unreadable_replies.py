@@ -1,4 +1,4 @@
-"""A reply that can't be read gets a diagnosis at once, and no server gets a write twice."""
+"""A reply that can't be read gets a diagnosis at once, and a lone server never gets a write twice."""
 
 import io
 import itertools
@@ -8,6 +8,7 @@ import msgpack
 import pytest
 
 from coreto import Client, ProtocolError
+from coreto.client.chat import NetworkChat
 from coreto.client.directory import Directory
 from coreto.core.client.server_count import PROBES_PER_ROUND, ROUNDS_MAX, ROUNDS_SECONDS, ServerCount
 from coreto.core.client.session import Session
@@ -17,6 +18,7 @@ from coreto.wire.envelope import UnreadableReplyError, excerpt_of
 from coreto.wire.replies import read_list_rows, skipped_part
 from coreto.wire.server_list import ServerList
 from tests.support.student_system import StudentSystem
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
@@ -221,6 +223,27 @@ def test_server_skips_a_bad_row_from_its_reference_and_says_so_once():
     assert "['x1', 2]" in notice
     assert skipped_part({"rank": 2**64}) == "{'rank': 18446744073709551616}"
     assert not skipped_part({"rank": 2, "list": None})
+
+
+@pytest.mark.parametrize("reply", [{"list": ["s1"]}, b"s1,s2"], ids=str)
+def test_coretos_servers_are_listed_although_the_references_list_is_unreadable(cluster, reply):
+    with (
+        StudentSystem({"list": reply}) as system,
+        NetworkChat(broker=cluster.broker, proxy=cluster.proxy, reference=system.address) as chat,
+    ):
+        chat.login("ana")
+        wait_until(lambda: [row["name"] for row in chat.clocks()] == ["s1", "s2", "s3"], "all are listed")
+    assert system.receivers_of("list")
+
+
+def test_students_servers_get_no_request_if_the_references_list_is_unreadable():
+    with (
+        StudentSystem({"list": {"list": ["s1"]}}) as system,
+        NetworkChat(broker=system.address, proxy=system.proxy, reference=system.address) as chat,
+        pytest.raises(ProtocolError, match=r"got \['s1'\]"),
+    ):
+        chat.servers()
+    assert system.requests == [(0, "list")]
 
 
 def test_location_with_an_absurd_port_is_ignored():

@@ -33,7 +33,7 @@ from coreto.client.connections import NO_ROUTING_ID
 from coreto.client.conversations import PlacesState
 from coreto.client.direct_requests import Answer
 from coreto.client.directory import Directory
-from coreto.client.errors import RefusedError, UnreachableError, new_cancel_token
+from coreto.client.errors import ProtocolError, RefusedError, UnreachableError, new_cancel_token
 from coreto.client.inbox import ChannelChange, InboxWorker, Received
 from coreto.client.membership import Members, Membership
 from coreto.client.reference_list import ListedServer, find, read_list
@@ -215,6 +215,10 @@ class NetworkChat(Client):
                 raise
             self._skips_reference_until = time.monotonic() + REFERENCE_RETRY_SECONDS
             return _as_rows(live_servers)
+        except ProtocolError:
+            if not self.directory.servers:
+                raise
+            rows = []  # Coreto's servers can do without a student's reference
         # Only Coreto's servers fill the directory. Servers that students have written get no extra requests from us.
         is_coreto_cluster = bool(self.directory.servers)
         if not rows and is_coreto_cluster:  # the reference may be cut off from all servers
