@@ -346,6 +346,14 @@ def test_canvas_name_is_split_into_student_id_and_file(name, parts):
     assert (upload.student_name, upload.platform_id, upload.name) == parts
 
 
+def test_canvas_name_with_two_readings_goes_to_the_student_whom_another_file_names():
+    uploads = canvas_uploads("ana_101_90010_12345_mine.py", "ana_101_90011_rule.py")
+    assert [(upload.student, upload.name) for upload in uploads] == [
+        ("ana_101", "12345_mine.py"),
+        ("ana_101", "rule.py"),
+    ]
+
+
 @pytest.mark.parametrize(
     ("words", "ids"), [("ana bia caio", ["101", "102", "103"]), ("grupo grupo grupo", ["9001", "9002", "9003"])]
 )

@@ -130,8 +130,9 @@ def _canvas_matches(names: Collection[str]) -> list[re.Match[str]]:
     """Split Canvas's names into their parts.
 
     Three numbers in a row have two readings: a group's number comes first, as in `grupo_7_5102_90020_mine.py`, or the
-    file's own name begins with the last, as in `ana_5101_90010_2024_mine.py`. A file's id is unique, and about as long
-    as the other files' ids. If no name has just one reading, numbered groups show themselves by sharing a word.
+    file's own name begins with the last, as in `ana_5101_90010_2024_mine.py`. The owner's other files may settle it.
+    A file's id is unique, and about as long as the other files' ids. If no name has just one reading, numbered groups
+    show themselves by sharing a word.
     """
     readings = []
     for name in names:
@@ -140,16 +141,18 @@ def _canvas_matches(names: Collection[str]) -> list[re.Match[str]]:
             is_other_reading = numbered is not None and numbered["user"] == f"{plain['user']}_{plain['id']}"
             readings.append([plain, numbered] if numbered and is_other_reading else [plain])
     id_counts = Counter(match["file_id"] for matches in readings for match in matches if match["file_id"])
-    certain_ids = [matches[0]["file_id"] for matches in readings if len(matches) == 1]
-    lengths = {len(file_id) for file_id in certain_ids if file_id}
+    certain = [matches[0] for matches in readings if len(matches) == 1]
+    known_owners = {match.group("user", "id") for match in certain}
+    lengths = {len(match["file_id"]) for match in certain if match["file_id"]}
     owners = {(matches[0]["user"], matches[0]["id"]) for matches in readings}
     owners_by_word = Counter(word for word, _number in owners)
     own_word_count = sum(count == 1 for count in owners_by_word.values())
     may_be_groups = bool(lengths) or own_word_count <= max(len(owners) / 2, 1)
 
-    def doubts(match: re.Match[str]) -> tuple[bool, bool, bool]:
+    def doubts(match: re.Match[str]) -> tuple[bool, ...]:
+        is_stranger = match.group("user", "id") not in known_owners
         is_repeated = id_counts[match["file_id"]] > 1
         has_odd_length = bool(lengths and match["file_id"]) and len(match["file_id"]) not in lengths
-        return is_repeated, has_odd_length, may_be_groups and len(match["id"]) <= _GROUP_DIGITS_MAX
+        return is_stranger, is_repeated, has_odd_length, may_be_groups and len(match["id"]) <= _GROUP_DIGITS_MAX
 
     return [min(matches, key=doubts) for matches in readings]
