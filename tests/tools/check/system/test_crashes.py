@@ -191,6 +191,12 @@ def test_what_was_lost_during_a_restart_is_not_wrong(victim, part):
     assert "wrong" not in {verdict.result for verdict in verdicts.values()}
 
 
+@pytest.mark.parametrize("seconds", [6, 15])
+def test_bursts_that_a_brokers_restart_cut_short_are_not_wrong(seconds):
+    verdicts = verdicts_of(named()._replace(disguises=(coming_back("broker", seconds, 10),)))
+    assert "wrong" not in {verdict.result for verdict in verdicts.values()}
+
+
 class DiesOfALogin:
     class Server:
         def on_login(self, request):

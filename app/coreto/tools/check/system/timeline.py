@@ -308,12 +308,12 @@ class Timeline:
     def _restart_after(self, crash: TapInput) -> float:
         return next((time for time in self.starts_of(crash.name) if time >= crash.time), NEVER)
 
-    def is_proxy_restarting(self, time: float) -> bool:
-        """Whether a publication may be lost because the proxy crashed, and its subscriptions are not back yet."""
+    def is_restarting(self, role: str, time: float) -> bool:
+        """Whether a message may be lost because the broker or the proxy crashed, and its peers are not back yet."""
         return any(
             crash.time - REPLY_MARGIN_SECONDS < time < self._restart_after(crash) + CAUSE_SECONDS < NEVER
             for crash in self.needed_crashes
-            if self.presumed_role(crash.name) == "proxy"
+            if self.presumed_role(crash.name) == role
         )
 
     def _is_excused(self, entry: TapInput) -> bool:

@@ -135,7 +135,7 @@ def _calls_to_publish(facts: Facts, server: str, purpose: str) -> list[ClientCal
         served_call.call
         for served_call in served_calls
         if facts.is_fault_free(served_call.request.time, 2 * POLL_SECONDS)
-        and not facts.is_proxy_restarting(served_call.request.time)
+        and not facts.is_restarting("proxy", served_call.request.time)
     ]
     return [call for call in calls if call.purpose == purpose and call.is_accepted and call.channel != NOBODY]
 
@@ -369,7 +369,7 @@ def _judge_cycles(facts: Facts, name: str) -> Conclusion:
     burst = facts.edition.numbers.burst or 1
     calls = _posts_before_first_fault(facts, name)
     return (
-        _has_wrong_bursts(name, calls, burst)
+        _has_wrong_bursts(facts, name, calls, burst)
         or _has_wrong_pauses(name, calls, facts.edition.numbers.pause_seconds)
         or _has_stopped(facts, name)
         or _sends_too_few(facts, name, burst)
@@ -516,14 +516,15 @@ def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
     return None
 
 
-def _has_wrong_bursts(name: str, calls: list[ClientCall], burst: int) -> Conclusion | None:
+def _has_wrong_bursts(facts: Facts, name: str, calls: list[ClientCall], burst: int) -> Conclusion | None:
     """Detect a bot that usually sends the wrong number of consecutive messages to a channel.
 
     A bot may pick the same channel again, so any multiple of the burst size is valid (20 for a burst of 10). Ignore
-    runs that contain a rejected message, and the last run, which may be unfinished.
+    runs that contain a rejected message or meet a broker's restart, and the last run, which may be unfinished.
     """
     runs = [list(run) for _channel, run in groupby(calls, lambda call: call.channel)][:-1]
-    accepted_runs = [run for run in runs if all(call.is_accepted and call.channel for call in run)]
+    whole_runs = [run for run in runs if not any(facts.is_restarting("broker", call.time) for call in run)]
+    accepted_runs = [run for run in whole_runs if all(call.is_accepted and call.channel for call in run)]
     odd_runs = [run for run in accepted_runs if len(run) % burst]
     # With a burst of 10, the runs 7, 7, 7 are wrong, but a single short one is not.
     if len(odd_runs) < 2 or len(odd_runs) <= len(accepted_runs) / 2:
