@@ -118,9 +118,9 @@ class TerminalPrompt:
         self.leave_result: Leave | None = None
         """How the user left the prompt; None if the prompt is still running."""
         self._queues = Lanes()
-        self._queues.server_names = lambda: server_names(session.cluster.state)
         """Runs the lines in four queues: "chat", "cluster" (commands about the cluster), "here" (commands that need no
         server, faults among them) and "leave" (/quit)."""
+        self._queues.server_names = lambda: server_names(session.cluster.state)
         self._queues.on_abandon = session.on_abandon
         # `control` injects faults. When the supervisor has accepted one, a line such as /heal may overtake it.
         if session.control is not None:
