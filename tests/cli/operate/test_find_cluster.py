@@ -64,6 +64,31 @@ def test_own_role_on_a_default_port_is_not_called_someone_elses(neighbour, capsy
     assert capsys.readouterr().err.count("may be someone else's") == warnings
 
 
+def test_status_and_admin_prefer_the_default_ports_to_the_lab_of_this_accounts_server(neighbour, monkeypatch, capsys):
+    monkeypatch.setattr(find_roles, "listening", lambda _addresses: ["tcp://10.0.0.12:5610"])
+    monkeypatch.setattr(find_cluster, "follow_host", lambda _options: None)
+    options = parse(["admin", "list"])
+    with recorded_as_running(find_roles.running_roles_folder(), "server", "5610", None):
+        find_cluster.find_cluster(options, [])
+        assert options.host == control._host_of_other_cluster(parse(["status"])) == "127.0.0.1"
+    assert capsys.readouterr().err.count("may be someone else's") == 2
+
+
+@pytest.mark.parametrize(
+    ("arguments", "host"),
+    [(["sub", "geral"], "127.0.0.1"), (["pub", "geral", "oi"], "127.0.0.1"), (["chat"], "10.0.0.12")],
+)
+def test_pub_and_sub_use_a_lone_local_proxy_as_it_is(monkeypatch, tmp_path, arguments, host):
+    monkeypatch.setattr("platformdirs.user_data_dir", lambda *_names, **_options: str(tmp_path / "data"))
+    monkeypatch.setattr(find_cluster, "listening", lambda addresses: [a for a in addresses if a.endswith(":5558")])
+    monkeypatch.setattr(find_cluster, "host_of_own_roles", lambda: "10.0.0.12")
+    monkeypatch.setattr(find_cluster, "follow_host", lambda _options: None)
+    options = parse(arguments)
+    with recorded_as_running(find_roles.running_roles_folder(), "broker", "5555", make_key()):
+        find_cluster.find_cluster(options, arguments)
+    assert (options.host, getattr(options, "join", None)) == (host, None)
+
+
 def test_now_means_the_moment_at_which_the_clock_is_set(capsys):
     with taught_cluster() as (cluster, _phones):
         flags = ["--base-port", cluster.broker.rpartition(":")[2], "--json"]

@@ -15,8 +15,8 @@ from contextlib import closing, contextmanager
 from datetime import datetime
 
 from coreto.cli.launch.role_options import cluster_folder, default_server_folders
-from coreto.cli.operate.find_cluster import follow_host, locate_cluster, port_of, teacher_chat, warn_of_other_cluster
-from coreto.cli.operate.find_roles import address_of, host_of_own_roles
+from coreto.cli.operate.find_cluster import follow_host, host_without_own_cluster, locate_cluster, port_of, teacher_chat
+from coreto.cli.operate.find_roles import address_of
 from coreto.cli.printing import CountingLine, show, show_failure
 from coreto.cli.statuses import DONE, FAILED
 from coreto.cli.windows_console import obeys_escapes
@@ -78,12 +78,7 @@ def _host_of_other_cluster(options: argparse.Namespace) -> str | None:
     if options.base_port != ports.BASE_PORT:
         is_own = info is not None and port_of(info["broker"]) in (None, options.base_port)
         return None if is_own else LOOPBACK
-    if info is None and (host := host_of_own_roles()):
-        return host
-    if info is not None or not other_address:
-        return None
-    warn_of_other_cluster(other_address)
-    return LOOPBACK
+    return host_without_own_cluster(other_address, options.base_port) if info is None else None
 
 
 def _naming_other_cluster(error: ClientError, options: argparse.Namespace) -> ClientError:

@@ -18,7 +18,14 @@ from typing import Any, NamedTuple
 import msgspec
 
 from coreto.cli.launch.role_options import HostOptions, cluster_folder, own_routing_id, required_key, role_address
-from coreto.cli.operate.find_roles import address_of, find_roles, host_of_own_roles, own_broker, runs_usual_role
+from coreto.cli.operate.find_roles import (
+    address_of,
+    find_roles,
+    first_address,
+    host_of_own_roles,
+    own_broker,
+    runs_usual_role,
+)
 from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
 from coreto.client.chat import NetworkChat
@@ -52,6 +59,8 @@ ROLES_BY_COMMAND: dict[str, tuple[Sequence[str], Sequence[str]]] = {
     **dict.fromkeys(("members", "promote", "remove"), (("reference", "broker"), ())),
 }
 """The same for the other commands."""
+PROXY_COMMANDS = ("pub", "sub")
+"""These work with a proxy alone, which need not belong to any cluster."""
 
 
 class LocalCluster(NamedTuple):
@@ -85,6 +94,16 @@ def warn_of_other_cluster(address: str) -> None:
     )
 
 
+def host_without_own_cluster(other_address: str, base_port: int) -> str | None:
+    """Choose where to look if the user's `coreto up` isn't running: at the cluster on the usual ports, or else at the
+    user's separately started roles."""
+    if not other_address:
+        return host_of_own_roles()
+    if not runs_usual_role(base_port):
+        warn_of_other_cluster(other_address)
+    return LOOPBACK
+
+
 def find_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> None:
     """Find the cluster's roles. Set the host, the ports and the key in `options`, unless the user has given them."""
     options.directory = Directory()
@@ -92,7 +111,8 @@ def find_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> None:
         follow_host(options)
     # A proxy or a reference that the user names may belong to another cluster than our broker's.
     names_other_role = any(getattr(options, name, None) for name in ("proxy", "reference"))
-    if hasattr(options, "join") and options.join is None and not names_other_role and (broker := own_broker(options)):
+    needs_key = hasattr(options, "join") and options.join is None and options.command not in PROXY_COMMANDS
+    if needs_key and not names_other_role and (broker := own_broker(options)):
         options.join = broker.key
 
 
@@ -112,10 +132,9 @@ def _use_own_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> b
                     folder=folder.path,
                 )
             )
-        if not other_address:
-            options.host = host_of_own_roles() or options.host
-        elif not runs_usual_role(options.base_port):
-            warn_of_other_cluster(other_address)
+        host = host_without_own_cluster(other_address, options.base_port)
+        if host and not _needs_only_local_proxy(options):
+            options.host = host
         return False
     # If another machine has taken over the lab, use its broker.
     broker = info.get("successor", info)["broker"]
@@ -124,6 +143,10 @@ def _use_own_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> b
     if hasattr(options, "join") and options.join is None:
         options.join = required_key(folder.path, info["broker"])
     return True
+
+
+def _needs_only_local_proxy(options: argparse.Namespace) -> bool:
+    return options.command in PROXY_COMMANDS and bool(listening([first_address(options, "proxy")]))
 
 
 def follow_host(options: argparse.Namespace) -> None:
