@@ -5,6 +5,7 @@ import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -12,7 +13,7 @@ from coreto.launcher.data import folder_lease
 from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.data.folder_lease import FolderLease
 from coreto.store import lease_file
-from coreto.store.database import StoreError, TakenOverError, open_database, transaction
+from coreto.store.database import DiskError, StoreError, TakenOverError, open_database, transaction
 from coreto.store.lease_file import Lease, read_lease
 
 pytestmark = pytest.mark.processes
@@ -118,20 +119,38 @@ def test_commit_during_which_the_folder_is_taken_over_is_not_acknowledged(tmp_pa
     newcomer.release()
 
 
-def test_holder_that_fails_to_read_its_lease_does_not_take_the_folder_back(tmp_path, asleep, become, monkeypatch):
+def failing_reads(number):
+    return mock.patch.object(Path, "open", side_effect=OSError(number, "the mount is reconnecting"))
+
+
+def test_newcomer_that_fails_to_read_the_lease_leaves_it_alone(tmp_path, asleep, become):
+    become("lab02")
+    with failing_reads(errno.EIO), pytest.raises(OSError, match="the mount"):
+        FolderLease(tmp_path / "server.lock.lease").take()
+    assert read_lease(tmp_path / "server.lock.lease").machine == "lab01"
+
+
+@pytest.mark.parametrize("number", [errno.EMFILE, errno.EACCES], ids=["crowd", "virus scanner"])
+def test_holder_keeps_writing_while_it_cannot_open_the_lease(asleep, monkeypatch, number):
+    _lease, connection = asleep
+    monkeypatch.setattr(lease_file, "CONFIRMED_SECONDS", 0)
+    with failing_reads(number), transaction(connection):
+        connection.execute("INSERT INTO rows VALUES ('later')")
+    assert connection.execute("SELECT text FROM rows").fetchall() == [("later",)]
+
+
+def test_holder_that_fails_to_read_its_lease_does_not_take_the_folder_back(tmp_path, asleep, become):
     lease, connection = asleep
     become("lab02")
     newcomer = FolderLease(tmp_path / "server.lock.lease")
     assert newcomer.take()
 
-    def fail(*_arguments, **_options):
-        raise OSError(errno.EIO, "the mount is reconnecting")
-
-    with monkeypatch.context() as outage:
-        outage.setattr(Path, "open", fail)
+    with failing_reads(errno.EIO):
         lease._beat()
-        connection.require_folder()
-    assert not newcomer.is_lost
+        with pytest.raises(DiskError, match="the mount"), transaction(connection):
+            connection.execute("INSERT INTO rows VALUES ('late')")
+        lease.release()
+    assert read_lease(tmp_path / "server.lock.lease").machine == "lab02"
     with pytest.raises(TakenOverError):
         connection.require_folder()
     newcomer.release()

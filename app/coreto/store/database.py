@@ -84,13 +84,22 @@ class FencedConnection(sqlite3.Connection):
     fence: Fence
 
     def require_folder(self) -> None:
-        if rival := self.fence.rival():
+        try:
+            rival = self.fence.rival()
+        except OSError as error:
+            raise DiskError(error.strerror) from None
+        if rival:
             raise TakenOverError(_taken_over_by(rival))
 
     def close(self) -> None:
-        if self.fence.rival() is None:
+        try:
+            self.require_folder()
+        except DiskError:
+            self._abandon()
+        else:
             super().close()
-            return
+
+    def _abandon(self) -> None:
         import ctypes
 
         # Closing would copy our outdated pages into the database, and delete the new holder's write-ahead file. A
@@ -133,9 +142,9 @@ def open_database(
             )
         )
     fence = Fence(path, writes=upgrade)
-    if rival := fence.rival():
-        raise StoreError(f"{_taken_over_by(rival)}.")
     try:
+        if rival := fence.rival():
+            raise StoreError(f"{_taken_over_by(rival)}.")
         make_folder(path.parent)
         path.touch(OWNER_ONLY_FILE)
         _refuse_damaged_wal(path, remedy)

@@ -12,6 +12,7 @@ content of a file that is opened anew.
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import math
 import re
@@ -33,6 +34,8 @@ OWN_DISK = "disk"
 """The `locks` of a program that uses a disk of its own computer, where all programs share their locks."""
 UNKNOWN = "unknown"
 """The `locks` of a program that can't tell with whom it shares them."""
+_PASSING_ERRORS = (errno.EMFILE, errno.ENFILE, errno.EACCES)
+"""These must not stop a server: a crowd has used up the file descriptors, or a virus scanner has the file open."""
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _FORMAT = 1
 _MACHINE_BYTES_MAX = 128
@@ -117,7 +120,8 @@ class Fence:
                 break
 
     def rival(self) -> Lease | None:
-        """Return the lease of the program that has taken over, or None while the folder is still ours."""
+        """Return the lease of the program that has taken over, or None while the folder is still ours. Raise `OSError`
+        if the disk or the network fails, since that is just when another machine may take over."""
         if not self._token or self._rival:
             return self._rival
         # The monotonic clock may stand still while the computer sleeps, and the wall clock may be set back.
@@ -126,8 +130,10 @@ class Fence:
             return None
         try:
             lease = load_lease(self._path)
-        except OSError:  # for example, a crowd has used up the file descriptors; the next call looks again
-            return None
+        except OSError as error:
+            if error.errno in _PASSING_ERRORS:  # the next call looks again
+                return None
+            raise
         if lease is not None and lease.token != self._token:
             self._rival = lease
         else:

@@ -32,7 +32,6 @@ from coreto.store.lease_file import (
     beat_prefix,
     load_lease,
     lock_table,
-    read_lease,
 )
 from coreto.texts import _
 from coreto.wire.names import printable
@@ -62,7 +61,8 @@ class FolderLease:
         """The machine of the live holder that `take` has met."""
 
     def take(self) -> bool:
-        """Return False if another program is alive in this folder. Take no lease if the file can't be written."""
+        """Return False if another program is alive in this folder. Take no lease if the file can't be written. Raise
+        `OSError` if the disk or the network fails."""
         own = Lease(0, secrets.token_hex(16), lock_table(self._path.parent), socket.gethostname())
         self.rival = ""
         former = None if self._create(own) else self._read_when_complete()
@@ -74,7 +74,7 @@ class FolderLease:
         if not has_ended:
             _sleep(SETTLE_SECONDS)
             # Another newcomer may have watched the old lease too. The token that was written last wins.
-            if (winner := read_lease(self._path)) and winner.token != own.token and winner != former:
+            if (winner := self._read()) and winner.token != own.token and winner != former:
                 self.rival = printable(winner.machine)
                 return False
         self._lease = own
@@ -94,8 +94,11 @@ class FolderLease:
 
     @property
     def is_lost(self) -> bool:
-        """Whether another program has taken the folder from us."""
-        current = read_lease(self._path)
+        """Whether another program has taken the folder from us, or may have."""
+        try:
+            current = load_lease(self._path)
+        except OSError:
+            return True
         return self._lease is not None and current is not None and current.token != self._lease.token
 
     def _create(self, lease: Lease) -> bool:
@@ -103,11 +106,17 @@ class FolderLease:
         return self._write(lease.encode(), os.O_CREAT | os.O_EXCL)
 
     def _read_when_complete(self) -> Lease | None:
-        lease = read_lease(self._path)
+        lease = self._read()
         if lease is None and self._path.exists():
             _sleep(CREATION_SECONDS)
-            lease = read_lease(self._path)
+            lease = self._read()
         return lease
+
+    def _read(self) -> Lease | None:
+        try:
+            return load_lease(self._path)
+        except PermissionError:  # left by a run with sudo
+            return None
 
     def _meets_live_holder(self, former: Lease) -> bool:
         """Watch another program's lease until it changes, or has been silent for long enough."""
@@ -118,7 +127,7 @@ class FolderLease:
                 has_told_user = True
                 _tell_user(former.machine, self._path.parent)
             _sleep(WATCH_SECONDS)
-            current = read_lease(self._path)
+            current = self._read()
             if current is not None and current.locks == FREE:
                 return False
             if current is not None and current != former:
