@@ -32,7 +32,7 @@ def texts(client):
 
 
 def address(role):
-    return re.findall(r"tcp://127\.0\.0\.1:\d+", role.errors())[-1]
+    return re.findall(r"is listening on (tcp://127\.0\.0\.1:\d+)", role.errors())[-1]
 
 
 @pytest.mark.parametrize("moved", ["a", pytest.param("abc", marks=pytest.mark.nightly("CI moves one server"))])

@@ -109,13 +109,18 @@ def test_separate_roles_work_from_one_address_with_a_teacher_and_tell_of_an_elec
     lab.windows["s1"].shows("(?s)changes s1's clock.*s1 corrects its clock")
 
     coordinator = teacher.type("/election", r"The coordinator is (s\d)")[1]
-    lab.windows[coordinator].signal(signal.SIGKILL)
     survivors = [lab.windows[name] for name in ("s1", "s2", "s3") if name != coordinator]
+    earlier_lengths = [len(window.text) for window in survivors]
+    lab.windows[coordinator].signal(signal.SIGKILL)
     for window in survivors:
         window.shows(f"cannot reach {coordinator} at")
-    story = "".join(window.text for window in survivors)
-    assert f"suspects {coordinator}: its connection was lost" in story
-    assert "runs for coordinator" in story
+
+    def story():
+        return "".join(window.text[length:] for window, length in zip(survivors, earlier_lengths, strict=True))
+
+    wait_until(lambda: "is the coordinator in epoch" in story(), "a survivor wins", SECONDS)
+    assert f"suspects {coordinator}: its connection was lost" in story()
+    assert "runs for coordinator" in story()
     lab.windows["broker"].shows(f"lost contact with {coordinator}")
     lab.windows["reference"].shows(f"{coordinator} has expired")
     lab.start(coordinator)
