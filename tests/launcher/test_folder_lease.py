@@ -3,6 +3,7 @@
 import errno
 import shutil
 import sqlite3
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 from unittest import mock
@@ -15,6 +16,7 @@ from coreto.launcher.data.folder_lease import FolderLease
 from coreto.store import lease_file
 from coreto.store.database import DiskError, StoreError, TakenOverError, open_database, transaction
 from coreto.store.lease_file import Lease, read_lease
+from coreto.store.server import ServerStore
 
 pytestmark = pytest.mark.processes
 
@@ -137,6 +139,19 @@ def test_holder_keeps_writing_while_it_cannot_open_the_lease(asleep, monkeypatch
     with failing_reads(number), transaction(connection):
         connection.execute("INSERT INTO rows VALUES ('later')")
     assert connection.execute("SELECT text FROM rows").fetchall() == [("later",)]
+
+
+def test_server_outlasts_a_failing_mount_while_idle_and_can_be_restarted_after_it(tmp_path, monkeypatch, become):
+    monkeypatch.setattr(lease_file, "CONFIRMED_SECONDS", 0)
+    lease = FolderLease(tmp_path / "server.lock.lease")
+    assert lease.take()
+    store = ServerStore(tmp_path)
+    with failing_reads(errno.EIO):
+        store.check_files()
+        store.close()
+    with ThreadPoolExecutor() as restarted_role:
+        restarted_role.submit(lambda: ServerStore(tmp_path).close()).result()
+    lease.release()
 
 
 def test_holder_that_fails_to_read_its_lease_does_not_take_the_folder_back(tmp_path, asleep, become):

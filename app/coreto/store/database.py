@@ -78,16 +78,25 @@ class TakenOverError(DiskError):
     """Raised if another machine has taken over the folder of an open database. `args[0]` is the halt reason."""
 
 
+class UnreadableLeaseError(DiskError):
+    """Raised while we can't tell whether the folder is still ours. Nothing may be written then."""
+
+
+_left_open: dict[Path, FencedConnection] = {}
+"""The connections that couldn't be closed safely, by their database. Each still holds SQLite's lock."""
+
+
 class FencedConnection(sqlite3.Connection):
     """A connection that leaves its files alone once another machine has taken over their folder (see `lease_file`)."""
 
     fence: Fence
+    path: Path
 
     def require_folder(self) -> None:
         try:
             rival = self.fence.rival()
         except OSError as error:
-            raise DiskError(error.strerror) from None
+            raise UnreadableLeaseError(error.strerror) from None
         if rival:
             raise TakenOverError(_taken_over_by(rival))
 
@@ -105,6 +114,7 @@ class FencedConnection(sqlite3.Connection):
         # Closing would copy our outdated pages into the database, and delete the new holder's write-ahead file. A
         # reference that is never released also keeps Python from closing the connection at exit.
         ctypes.pythonapi.Py_IncRef(ctypes.py_object(self))
+        _left_open[self.path] = self
 
 
 def _taken_over_by(rival: Lease) -> Sentence:
@@ -145,14 +155,21 @@ def open_database(
     try:
         if rival := fence.rival():
             raise StoreError(f"{_taken_over_by(rival)}.")
+        if former_connection := _left_open.pop(path, None):  # that of a role that is being restarted
+            former_connection.close()
         make_folder(path.parent)
         path.touch(OWNER_ONLY_FILE)
         _refuse_damaged_wal(path, remedy)
         # With `isolation_level=None`, Python begins no transactions by itself; `Transaction` does that.
         connection = sqlite3.connect(
-            path, timeout=BUSY_SECONDS, isolation_level=None, cached_statements=256, factory=FencedConnection
+            path,
+            timeout=BUSY_SECONDS,
+            isolation_level=None,
+            check_same_thread=False,  # for `_left_open`
+            cached_statements=256,
+            factory=FencedConnection,
         )
-        connection.fence = fence
+        connection.fence, connection.path = fence, path
     except (OSError, DiskError) as error:
         raise unusable(path, error, remedy) from None
     try:

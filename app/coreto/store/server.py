@@ -45,6 +45,7 @@ from coreto.store.database import (
     AroundSync,
     DiskError,
     Transaction,
+    UnreadableLeaseError,
     damaged,
     explain,
     open_database,
@@ -313,7 +314,9 @@ class ServerStore:
         SQLite would go on writing to the open file without an error. The server would then acknowledge writes that its
         next start cannot find.
         """
-        require_folder(self._connection)
+        # An idle server can outlast a failing mount, because each transaction checks for itself.
+        with contextlib.suppress(UnreadableLeaseError):
+            require_folder(self._connection)
         if _file_ids(self._paths) != self._file_ids_at_open:
             raise MovedError
 
