@@ -76,6 +76,8 @@ class Lesson:
         self.muted = ""
         self.meant = {}
         """The conversation of each marker, or None if it must not be sent."""
+        self.authors = {}
+        """Who was logged in when each marker was typed on the device."""
         self.owed = set()
         """The markers that the user has typed, and not discarded."""
         self.posts = []
@@ -269,7 +271,7 @@ class Lesson:
         self.ever_stored.update(*stored.values())
         require(self.ever_stored >= set(view.ticked), "tick", f"{view.ticked} have a ✓, but not all are stored")
         for conversation, name in self.names.items():
-            arrivals = set(self.arrivals[conversation])
+            arrivals = set(self.arrivals[conversation]) | self._written_by_former_user(conversation)
             if name == view.conversation:
                 self.unseen -= arrivals
             if not self.is_online:
@@ -284,6 +286,11 @@ class Lesson:
             else:
                 self.seen |= arrivals & set(view.markers)
         return None
+
+    def _written_by_former_user(self, conversation):
+        """After a switch, these are somebody else's messages, and may be unread."""
+        markers = {marker for marker, author in self.authors.items() if author != self.user} & self.ever_stored
+        return {marker for marker in markers if self.meant[marker] == conversation != "@bia"}
 
     def check_faults(self):
         faults = self.cluster.run("/faults")["rows"]
@@ -333,6 +340,7 @@ class Lesson:
         self.meant[marker] = conversation
         if is_own:
             self.owed.add(marker)
+            self.authors[marker] = self.user
         return marker
 
     def _chose(self, conversation):
