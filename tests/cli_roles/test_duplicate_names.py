@@ -64,6 +64,7 @@ def test_copy_of_a_running_voter_is_refused_and_the_original_restarts_afterwards
         suspend(original.process)
         shutil.copytree(tmp_path / "a", tmp_path / "clone")
         original.process.send_signal(signal.SIGCONT)
+        wait_until(process_cluster.coordinator, "the original is listed", PATIENCE)
         clone = process_cluster.start_server("a", "--lang", "en", place="clone")
         assert clone.process.wait(PATIENCE) == 1
         assert "a is already running on the machine 127.0.0.1" in clone.errors()

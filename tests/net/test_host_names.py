@@ -74,10 +74,12 @@ def test_address_in_use_is_kept_unless_the_name_has_left_it(names, later):
 
 
 def test_many_dead_names_take_a_limited_number_of_threads(names):
+    earlier_threads = set(threading.enumerate())
     names.is_answering.clear()
     for number in range(10 * host_names.NAMES_MAX):
         look_up(f"lab-{number}")
-    assert len([one for one in threading.enumerate() if one.name == "coreto-lookup"]) <= host_names.LOOKUPS_MAX
+    lookups = [one for one in set(threading.enumerate()) - earlier_threads if one.name == "coreto-lookup"]
+    assert 0 < len(lookups) <= host_names.LOOKUPS_MAX
 
 
 class Greeter(Worker):

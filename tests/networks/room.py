@@ -45,13 +45,20 @@ class Window:
             while data := os.read(self._ours, 65536):
                 self.text += data.decode(errors="replace")
 
+    @property
+    def recent_text(self):
+        return self.text[self._read :]
+
+    def skip_earlier_text(self):
+        self._read = len(self.text)
+
     def shows(self, pattern):
         """Wait for a pattern in what has appeared since the last typed line, and return its match."""
-        wait_until(lambda: re.search(pattern, self.text[self._read :]), f"{self.words[0]} shows {pattern}", SECONDS)
-        return re.search(pattern, self.text[self._read :])
+        wait_until(lambda: re.search(pattern, self.recent_text), f"{self.words[0]} shows {pattern}", SECONDS)
+        return re.search(pattern, self.recent_text)
 
     def type(self, line, pattern=""):
-        self._read = len(self.text)
+        self.skip_earlier_text()
         os.write(self._ours, f"{line}\n".encode())
         if line.startswith("/invite") and self.shows(f"{pattern}|{NAME_QUESTION}")[0] == NAME_QUESTION != pattern:
             return self.type("n", pattern)

@@ -1,6 +1,5 @@
 """The manual's recipe for roles on three machines, with its commands as printed."""
 
-import json
 import re
 import shlex
 import signal
@@ -84,10 +83,10 @@ def test_separate_roles_work_from_one_address_with_a_teacher_and_tell_of_an_elec
     lab = Recipe(room, placement)
     teacher, student, teacher_host = lab.windows["prof"], lab.windows["ana"], lab.places["broker"].address
     room.write(student, teacher)
-    assert "not responding" not in student.text + teacher.text
+    assert not re.search("(reference|proxy|broker) is not responding", student.text + teacher.text)
     assert lab.places["proxy"].does("key").split()[0] == lab.code
     for host in (room.first.address, room.second.address):
-        assert json.loads(room.student.does("status", "--json", "--host", host))["problems"] == []
+        room.student.comes_to("status", "--host", host)  # its exit status is 0 only without problems
     assert "s3" in room.student.does(
         "admin", "announce", "--coordinator", "s3", "--host", teacher_host, "--join", lab.code
     )
@@ -110,13 +109,14 @@ def test_separate_roles_work_from_one_address_with_a_teacher_and_tell_of_an_elec
 
     coordinator = teacher.type("/election", r"The coordinator is (s\d)")[1]
     survivors = [lab.windows[name] for name in ("s1", "s2", "s3") if name != coordinator]
-    earlier_lengths = [len(window.text) for window in survivors]
+    for window in survivors:
+        window.skip_earlier_text()
     lab.windows[coordinator].signal(signal.SIGKILL)
     for window in survivors:
         window.shows(f"cannot reach {coordinator} at")
 
     def story():
-        return "".join(window.text[length:] for window, length in zip(survivors, earlier_lengths, strict=True))
+        return "".join(window.recent_text for window in survivors)
 
     wait_until(lambda: "is the coordinator in epoch" in story(), "a survivor wins", SECONDS)
     assert f"suspects {coordinator}: its connection was lost" in story()

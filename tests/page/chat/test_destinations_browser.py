@@ -6,6 +6,7 @@ from playwright.sync_api import expect
 from coreto import Client
 from tests.support.classroom import PROJECTOR, taught_cluster, windows
 from tests.support.typed_inputs import CASES, YES
+from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(600)]
 HIDDEN = "(hidden by the teacher)"
@@ -71,6 +72,7 @@ def test_hidden_and_deleted_texts_leave_every_screen_whoever_gave_the_command(br
             phone.type("/join muro")
             phone.is_in("# muro")
         client.publish("bia", "muro", "antiga")
+        expect(online.page.locator("body")).to_contain_text("antiga")
         for number in range(65):  # more than the latest page
             client.publish("caio", "muro", f"insulto {number}")
         for screen in (online, offline, projector):
@@ -82,7 +84,7 @@ def test_hidden_and_deleted_texts_leave_every_screen_whoever_gave_the_command(br
         cluster.run("/class hide @caio")
         for screen in (online, projector):
             expect(screen.page.locator("body")).not_to_contain_text("insulto 6")
-        assert online.texts() == ["antiga", *[HIDDEN] * 65]
+        wait_until(lambda: online.texts() == ["antiga", *[HIDDEN] * 65], "only the insults are hidden")
         offline.hide(is_hidden=False)
         expect(offline.page.locator("body")).not_to_contain_text("insulto")
 
