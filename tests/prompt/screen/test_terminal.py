@@ -1,12 +1,14 @@
 """The prompt in a terminal, typed at through a pipe and looked at on a screen."""
 
 import gc
+import math
 import re
 import sys
 import threading
 import time
 import unicodedata
 from contextlib import contextmanager
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -143,6 +145,18 @@ def test_message_with_a_late_publication_is_shown_once(ana, chat, monkeypatch):
     chat.arrived.extend(held)
     chat.arrived.append(held[0].__class__("geral", "bia", "later", 2))
     ana.sees("<bia> later")
+    assert ana.screen.text().count("<ana> oi") == 1
+
+
+def test_message_that_a_history_has_shown_before_its_publication_is_not_repeated(ana, chat, monkeypatch):
+    monkeypatch.setattr(chat, "deliver", lambda _message: None)
+    monkeypatch.setattr("coreto.prompt.chat.own_messages.ARRIVAL_TIMEOUT", 3600)
+    ana.types(f"oi{ENTER}")
+    wait_for(lambda: ana.session.last_sent, ana.screen)
+    ana.types(f"/join geral{ENTER}")
+    ana.sees("<ana> oi")
+    monkeypatch.setattr("coreto.prompt.chat.own_messages.time", SimpleNamespace(monotonic=lambda: math.inf))
+    assert ana.session.take_received() == []
     assert ana.screen.text().count("<ana> oi") == 1
 
 

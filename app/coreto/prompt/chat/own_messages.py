@@ -112,6 +112,12 @@ class OwnMessages:
                 return Origin.THIS_PROMPT
             return Origin.OTHER_PROMPT
 
+    def on_history_shown(self, topic: str, last_seq: int) -> None:
+        """Stop waiting for the messages that a channel's history has shown. The subscription continues after them."""
+        with self._lock:
+            for key in [key for key in self._awaited if key[0] == topic and key[1] <= last_seq]:
+                del self._awaited[key]
+
     def overdue(self) -> list[ChatMessage]:
         """Return the messages that did not arrive in time."""
         now = time.monotonic()
