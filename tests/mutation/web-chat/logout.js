@@ -34,6 +34,17 @@ await test("unsent messages and the code are offered first", async () => {
   same([talk.user, talk.outbox.all, hasSecrets(), localStorage.getItem("logging out")], ["", [], false, ""]);
 });
 
+await test("a logout that an outage has delayed doesn't end the next user's subscriptions", async () => {
+  const { talk, server } = await openTab();
+  let subscribed = "ana";
+  server.answers.places = ({ user }) => void (subscribed = user);
+  const release = server.hold("places");
+  logOut(talk);
+  await talk.enter("bia");
+  await release();
+  same(subscribed, "bia");
+});
+
 await test("the user's other tabs follow", async () => {
   const [first, second] = [await openTab(), await openTab()];
   const signal = (event) => browser.listeners[1](event);
