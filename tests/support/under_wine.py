@@ -1,6 +1,7 @@
 """Runs pytest on this checkout in a Python for Windows, under Wine (`scripts/test --like wine`)."""
 
 import configparser
+import ctypes
 import os
 import shutil
 import sys
@@ -14,6 +15,8 @@ VERSION = "3.11"
 """The oldest Python that Coreto supports. On Windows its clocks move in steps."""
 PREFIX = windows.HOME / "wine-for-tests"
 """Not that of the build: one process makes the sockets for a whole prefix, in the network in which it has started."""
+
+ADDR_NO_RANDOMIZE = 0x0040000
 
 
 def install():
@@ -41,6 +44,12 @@ def copy_metadata():
         shutil.copytree(installed, packages / installed.name)
 
 
+def keep_addresses_fixed():
+    """Debian's Wine has no preloader. In about one start of 10,000, Linux puts its heap at an address that Windows
+    reserves, and `CreateProcess` fails. Children inherit this setting; a container may refuse it."""
+    ctypes.CDLL(None).personality(ADDR_NO_RANDOMIZE)
+
+
 if __name__ == "__main__":
     if not windows.is_possible():
         sys.exit("The tests for Windows need Wine, micromamba and ld: install them.")
@@ -48,5 +57,6 @@ if __name__ == "__main__":
     copy_metadata()
     os.environ.pop("CI", None)  # this Windows has no Node.js and no browser, so their tests must be skipped
     enter_own_network()
+    keep_addresses_fixed()
     windows.complete_wine(PREFIX)
     sys.exit(windows.run(windows.python_of(VERSION), "-m", "tests.support.stages", *sys.argv[1:], prefix=PREFIX))
