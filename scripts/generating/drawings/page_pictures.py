@@ -73,6 +73,7 @@ def _scenes(page: Page, cluster: ShownCluster) -> Iterator[str]:
     page.wait_for_selector(".entry:has-text('funciona!')")
     yield "log"
     press(page, "t")
+    page.wait_for_selector(".legend .assumed", state="attached")  # the deliveries are reported a moment later
     yield "lamport"
 
 
