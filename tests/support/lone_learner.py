@@ -16,6 +16,9 @@ from tests.support.lesson_cards import LESSONS, with_any_names
 STARTER = Path(__file__).parents[2] / "docs/protocol/starters/client.py"
 LAPTOP = (1440, 900)
 TABS_MAX = 150
+ROWS_HAVE_APPEARED = """Promise.allSettled(document.getAnimations()
+    .filter((one) => one.animationName === "wire-appear").map((one) => one.finished)).then(() => {})"""
+"""A row of messages is transparent until its turn, and axe would call that a lack of contrast."""
 OF_A_CLASS = re.compile(r"\bclass\b|\bvoted\b|\bprotect|\bstudent|\bteacher|\bphones?\b|\bprof\b", re.IGNORECASE)
 WRONG_SOLUTIONS = {
     "first-chat": (["all have this"], "Too many voters have the message."),
@@ -211,6 +214,7 @@ class LoneLearner:
         self.window.picture(f"{label}.1280.en")
         problems = OF_A_CLASS.findall(self.page.inner_text("body"))
         if self.looks:
+            self.page.evaluate(ROWS_HAVE_APPEARED)
             problems += self._unreadable() + accessibility_problems(self.page)
         if self.looks and os.environ.get(PICTURES):
             for size, language in ((PROJECTOR, "pt"), (LAPTOP, "en"), (PROJECTOR, "")):
