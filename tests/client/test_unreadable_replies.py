@@ -1,7 +1,6 @@
-"""A reply that can't be read gets a diagnosis at once, and a lone server never gets a write twice."""
+"""A reply that can't be read gets a diagnosis at once, after four attempts at most."""
 
 import io
-import itertools
 import math
 
 import msgpack
@@ -10,7 +9,6 @@ import pytest
 from coreto import Client, ProtocolError
 from coreto.client.chat import NetworkChat
 from coreto.client.directory import Directory
-from coreto.core.client.server_count import PROBES_PER_ROUND, ROUNDS_MAX, ROUNDS_SECONDS, ServerCount
 from coreto.core.client.session import Session
 from coreto.core.settings import DEFAULTS
 from coreto.launcher.monitoring.server_messages import ServerMessages
@@ -28,18 +26,16 @@ BROKEN_PUBLISH = {"publish": b"OK"}
 
 
 @pytest.mark.parametrize("server", [BROKEN, BROKEN_PUBLISH])
-def test_write_with_an_unreadable_reply_is_not_confirmed_and_not_repeated(server):
+def test_write_with_an_unreadable_reply_is_sent_four_times_and_nothing_else_is(server):
     with StudentSystem(server) as system, Client(system.address) as client, pytest.raises(ProtocolError) as caught:
         client.publish("ana", "geral", "oi")
-    assert system.receivers_of("publish") == [0]
+    assert system.requests == [(0, "publish")] * 4
     assert (caught.value.code, caught.value.status) == ("unknown", 6)
-    for part in (system.address, "'publish'", "MessagePack or JSON map", "got 'OK'", "not confirmed"):
+    for part in (system.address, "'publish'", "MessagePack or JSON map", "got 'OK'", "4 times", "not confirmed"):
         assert part in str(caught.value)
 
 
-@pytest.mark.parametrize(
-    "servers", [(BROKEN, GOOD), (BROKEN, BROKEN, GOOD), (BROKEN_PUBLISH | {"users": {"users": []}}, GOOD)], ids=str
-)
+@pytest.mark.parametrize("servers", [(BROKEN, GOOD), (BROKEN, BROKEN, GOOD), (BROKEN_PUBLISH, GOOD)], ids=str)
 def test_requests_succeed_behind_a_broker_with_one_good_server(servers):
     with StudentSystem(*servers) as system, Client(system.address) as client:
         for _message in range(2):
@@ -48,66 +44,11 @@ def test_requests_succeed_behind_a_broker_with_one_good_server(servers):
         assert client.channels() == ["geral"]
 
 
-def lamport_server(step, **replies):
-    clock = 0
-
-    def users(request):
-        nonlocal clock
-        clock = max(clock, request["clock"]) + step
-        return {"users": [], "clock": clock}
-
-    return {"users": users, **replies}
-
-
-@pytest.mark.parametrize("step", [1, 2])
-def test_servers_with_equal_lists_are_told_apart_by_their_clocks(step):
-    servers = lamport_server(step, **BROKEN_PUBLISH), lamport_server(step)
-    with StudentSystem(*servers) as system, Client(system.address) as client:
-        assert client.publish("ana", "geral", "oi") == {"status": "OK"}
-
-
 def test_write_gets_further_attempts_if_the_broker_returns_to_the_broken_server():
     replies = iter([b"OK", b"OK", b"OK", {"status": "OK"}])
     publish = {"publish": lambda _request: next(replies)}
     with StudentSystem(publish, publish | {"users": b"?"}) as system, Client(system.address) as client:
         assert client.publish("ana", "geral", "oi") == {"status": "OK"}
-
-
-def answering_users(replies):
-    return BROKEN_PUBLISH | {"users": lambda _request: next(replies)}
-
-
-@pytest.mark.parametrize(
-    ("server", "probes"),
-    [
-        (BROKEN, 12),
-        (lamport_server(2, **BROKEN_PUBLISH), 24),
-        (answering_users(itertools.cycle([{"users": ["a", "b"], "x": 1}, {"x": 1, "users": ["b", "a"]}])), 48),
-        (answering_users(itertools.chain([{"users": []}] * 5, itertools.repeat({"users": ["bia"]}))), 48),
-    ],
-    ids=["unreadable", "clock", "shuffled maps", "login meanwhile"],
-)
-def test_only_server_is_not_taken_for_several(server, probes):
-    with StudentSystem(server) as system, Client(system.address) as client, pytest.raises(ProtocolError):
-        client.publish("ana", "geral", "oi")
-    assert system.receivers_of("publish") == [0]
-    assert len(system.receivers_of("users")) <= probes
-
-
-def test_servers_without_clocks_are_told_apart_by_their_timestamps():
-    count = ServerCount(1, 0.0, 5.0)
-    for probe in count.take_probes():
-        count.on_reply(probe, {"timestamp": 1e9 + probe % 2 + probe / 100}, 0.0)
-    assert count.has_several
-
-
-def test_server_that_starts_after_a_failed_write_is_found():
-    session = Session(lambda: "id", DEFAULTS)
-    for now in (0.0, DEFAULTS.client_attempt + 1):
-        session.submit("login", {"user": "ana"}, now)
-        session.on_unreadable(session.take()[0].token, UnreadableReplyError("map", b"OK"), now)
-        assert len(session.take()) == PROBES_PER_ROUND
-        session.tick(now + DEFAULTS.client_attempt)
 
 
 def test_fields_that_a_command_does_not_need_may_have_any_type(run_cli, monkeypatch):
@@ -122,7 +63,7 @@ def test_bot_explains_an_unreadable_reply_once_and_goes_on(run_cli):
     with StudentSystem(BROKEN_PUBLISH) as system:
         done = run_cli("bot", "--broker", system.address, "--messages", 3, "--rate", 100)
     assert " ".join(done.stderr.split()).count("got 'OK'") == 1
-    assert system.receivers_of("publish") == [0, 0, 0]
+    assert system.receivers_of("publish") == [0] * 3 * 4
 
 
 def test_read_with_only_unreadable_replies_is_a_protocol_error():
@@ -148,7 +89,7 @@ def test_python_api_returns_odd_fields_unchanged():
         assert client.publish("ana", "geral", "oi") == data
 
 
-def test_write_sent_directly_to_a_server_fails_without_probes():
+def test_write_sent_directly_to_a_server_is_not_sent_again():
     session = Session(lambda: "id", DEFAULTS)
     session.submit("login", {"user": "ana"}, 0.0)
     (attempt,) = session.take(is_direct=True)
@@ -157,27 +98,17 @@ def test_write_sent_directly_to_a_server_fails_without_probes():
     assert session.take() == []
 
 
-def test_write_fails_with_the_diagnosis_if_the_probes_get_no_reply():
+def test_unreadable_reply_to_an_earlier_attempt_adds_no_attempt():
     session = Session(lambda: "id", DEFAULTS)
     session.submit("login", {"user": "ana"}, 0.0)
-    session.on_unreadable(session.take()[0].token, UnreadableReplyError("map", b"OK"), 0.0)
-    assert {attempt.service for attempt in session.take()} == {"users"}
+    (first,) = session.take()
     session.tick(DEFAULTS.client_attempt)
-    assert [result.unreadable.excerpt for result in session.ended()] == ["'OK'"]
+    (second,) = session.take()
+    session.on_unreadable(first.token, UnreadableReplyError("map", b"OK"), DEFAULTS.client_attempt)
+    session.tick(DEFAULTS.client_attempt)
     assert session.take() == []
-
-
-@pytest.mark.parametrize(
-    ("order", "now", "has_several", "rounds"),
-    [(list, 0.0, False, ROUNDS_MAX), (list, ROUNDS_SECONDS, False, 1), (reversed, 0.0, True, 1)],
-)
-def test_servers_with_equal_replies_are_told_apart_by_their_order(order, now, has_several, rounds):
-    count, sent = ServerCount(1, 0.0, 5.0), 0
-    while probes := count.take_probes():
-        sent += len(probes)
-        for probe in order(probes):
-            count.on_reply(probe, {"users": []}, now)
-    assert (count.is_done, count.has_several, sent) == (True, has_several, rounds * PROBES_PER_ROUND)
+    session.on_answer(second.token, {"status": "sucesso"}, DEFAULTS.client_attempt)
+    assert [(result.code, result.attempts) for result in session.ended()] == [("ok", 2)]
 
 
 @pytest.mark.parametrize(

@@ -1,10 +1,5 @@
-"""Finds out whether a broker has another server for a write whose reply was unreadable (protocol.md §4).
-
-An external server executes every copy of a write, so the only one must not get a second copy. But a student's broker
-hands requests to its servers in turn, and the next one may work. No reply says who sent it, so we send *probes*: rounds
-of harmless reads, all at once and with the same Lamport clock. One server answers them in order, with the same content,
-and with a clock that rises every time or never. Anything else shows that there are several.
-"""
+"""`core.client.server_count` from 0.14.0, which guesses from the replies to rounds of reads (*probes*) whether a broker
+has several servers. Coreto's client sends no probes."""
 
 from __future__ import annotations
 
