@@ -43,8 +43,8 @@ def test_reference_is_unlocated_only_if_the_servers_are_too_old_to_say_where_it_
 
 
 @pytest.mark.processes
-@pytest.mark.parametrize(("answer", "expected"), [("10.0.0.3", "tcp://proxy:5558"), ("", USUAL)])
-def test_listed_host_name_is_used_once_it_resolves_here(monkeypatch, answer, expected):
+@pytest.mark.parametrize(("answer", "expected"), [("10.0.0.3", "tcp://proxy:5558"), ("", USUAL), ("127.0.0.1", USUAL)])
+def test_listed_host_name_is_used_once_it_resolves_to_another_machine(monkeypatch, answer, expected):
     def slow_lookup(*_question):
         time.sleep(0.2)
         return [(0, 0, 0, "", (answer, 0))] if answer else []

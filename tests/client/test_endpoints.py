@@ -1,6 +1,7 @@
 """The clients of a process find their cluster through any address that works, and keep their guarantees there."""
 
 import socket
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 
@@ -9,7 +10,7 @@ import pytest
 import zmq
 
 from coreto import LocalCluster
-from coreto.client import Client, UnreachableError
+from coreto.client import Client, RefusedError, UnreachableError
 from coreto.client.chat import NetworkChat
 from coreto.client.connections import Connection
 from coreto.client.directory import Directory
@@ -17,9 +18,10 @@ from coreto.core.settings import Settings
 from coreto.faults.roles import Kill
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.net.sockets import bound_socket
-from coreto.wire.server_list import write_server_list
+from coreto.wire.server_list import ServerList, write_server_list
 from tests.support.running import plan, running
 from tests.support.sockets import free_address
+from tests.support.student_system import StudentSystem
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
@@ -55,6 +57,46 @@ def test_client_falls_back_to_known_servers_if_the_broker_address_is_unreachable
         monkeypatch.setattr("coreto.client.client.CONNECT_SECONDS", 0.0)
         with Client(free_address(), directory=directory) as client:
             assert client.status()["name"] == "s1"
+
+
+def directory_that_lists(broker, given):
+    """What `find_roles` leaves if nothing listened at the given address, and the servers name another."""
+    directory = Directory(ServerList("", "s1", {}, locations={"broker": broker}, has_launcher=False))
+    directory.absent_roles, directory.given_addresses = {"broker"}, {"broker": given}
+    return directory
+
+
+def test_client_tries_the_given_address_too_while_the_listed_one_is_dead(monkeypatch):
+    monkeypatch.setattr("coreto.client.connections.TURN_SECONDS", 0.1)
+    with StudentSystem() as system:
+        directory = directory_that_lists(free_address(), system.address)
+        with Client(directory.address_of("broker", ""), directory=directory) as client:
+            assert client.users() == ["ana"]
+        assert directory.address_of("broker", "") == system.address
+
+
+def test_client_stays_at_a_listed_address_that_works(monkeypatch):
+    monkeypatch.setattr("coreto.client.connections.TURN_SECONDS", 0.5)
+    slow = {"users": lambda _request: time.sleep(0.7) or {"users": ["bia"]}}
+    with (
+        StudentSystem(slow) as listed,
+        StudentSystem() as stranger,
+        Client(listed.address, directory=directory_that_lists(listed.address, stranger.address)) as client,
+    ):
+        assert client.users() == ["bia"]
+    assert stranger.requests == []
+
+
+def test_teachers_command_names_the_broker_if_separate_roles_lack_it():
+    with StudentSystem({"moderate": {"status": "erro", "rule": "teacher_only"}}) as server:
+        listed = write_server_list("c", "s1", {"s1": server.address}, has_launcher=False)
+        server.servers[0]["*"] = {"quorum": True, "server": "s1", **listed}
+        directory = Directory(ServerList("c", "s1", {"s1": server.address}, has_launcher=False))
+        with (
+            closing(NetworkChat(broker=free_address(), proxy=server.proxy, reference="", directory=directory)) as chat,
+            pytest.raises(RefusedError, match="is not responding, and the teacher's commands need it"),
+        ):
+            chat.moderate("close")
 
 
 def test_client_fails_over_immediately_when_an_in_process_broker_is_killed():

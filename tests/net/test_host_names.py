@@ -73,6 +73,42 @@ def test_address_in_use_is_kept_unless_the_name_has_left_it(names, later):
     assert look_up("lab-01") == "127.0.0.1"
 
 
+needs_second_loopback = pytest.mark.skipif(sys.platform == "darwin", reason="macOS has only one loopback address")
+
+
+def listener(host, port=0):
+    return socket.create_server((host, port), backlog=1000)
+
+
+@needs_second_loopback
+def test_name_means_its_first_address_that_accepts_a_connection(names):
+    names.addresses = ["127.0.0.2", "127.0.0.1"]
+    with listener("127.0.0.1") as live:
+        port = live.getsockname()[1]
+        assert numeric_address(f"tcp://lab-01:{port}", wait=30) == f"tcp://127.0.0.1:{port}"
+
+
+@needs_second_loopback
+def test_address_that_the_name_has_lost_is_kept_until_it_stops_accepting(names):
+    with listener("127.0.0.1") as old, listener("127.0.0.2", port := old.getsockname()[1]):
+        assert look_up("lab-01", wait=30, port=port) == "127.0.0.1"
+        names.addresses = ["127.0.0.2"]
+        names.are_asked_again()  # by callers that name no port
+        assert look_up("lab-01") == "127.0.0.1"
+        old.close()
+        wait_until(lambda: look_up("lab-01") == "127.0.0.2", "the new address is used")
+
+
+@needs_second_loopback
+def test_servers_that_swap_addresses_are_both_followed(names, monkeypatch):
+    table = {"s1": "127.0.0.1", "s2": "127.0.0.2"}
+    monkeypatch.setattr(socket, "getaddrinfo", lambda host, *_kind: [(0, 0, 0, "", (table[host], 0))])
+    with listener("127.0.0.1") as first, listener("127.0.0.2", port := first.getsockname()[1]):
+        assert {host: look_up(host, wait=30, port=port) for host in table} == table
+        table.update(s1="127.0.0.2", s2="127.0.0.1")
+        wait_until(lambda: {host: look_up(host) for host in table} == table, "both names have moved")
+
+
 def test_many_dead_names_take_a_limited_number_of_threads(names):
     earlier_threads = set(threading.enumerate())
     names.is_answering.clear()
@@ -116,7 +152,7 @@ def test_link_and_client_connection_follow_a_name_to_its_new_address(names, cont
             greeter.join()
 
 
-@pytest.mark.skipif(sys.platform == "darwin", reason="macOS has only one loopback address")
+@needs_second_loopback
 def test_sub_command_follows_a_name_to_its_new_address(names, context, monkeypatch):
     received = []
 
@@ -141,5 +177,6 @@ def test_sub_command_follows_a_name_to_its_new_address(names, context, monkeypat
             assert proxy.poll(15_000), "no subscription"
             proxy.recv()
             proxy.send(text)
+            proxy.close(linger=5000)  # a proxy that works is not left
         assert threads.join()
     assert received == [[b"old"], [b"new"]]

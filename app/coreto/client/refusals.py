@@ -47,6 +47,17 @@ def refusal_of(code: str, data: Mapping[str, Any], fallback: str = "") -> Refuse
     return refusal
 
 
+def teacher_needs_broker(broker: str, code: str) -> RefusedError:
+    """Like `teacher_only`, while the broker is down. Separately started servers can't tell who the teacher is."""
+    text = _(
+        "The broker at {address} is not responding, and the teacher's commands need it: start it, then try again.",
+        address=broker,
+    )
+    refusal = RefusedError(text, code, "teacher_only")
+    refusal.name = host_of(broker)
+    return refusal
+
+
 def teacher_only(broker: str, code: str = "refused") -> RefusedError:
     """Return the refusal of a command that only the teacher may give. It names the machine of the `broker` address."""
     if is_network_address(broker):
