@@ -34,6 +34,7 @@ RENAMED = {
     "cli.launch.up_description": {"describe": "cluster_description"},
     "cli.operate.admin": {"show_one": "show_status", "status_of": "exit_status"},
     "cli.operate.backup_and_recovery": {"Progress": "ProgressPrinter", "done": "print_report"},
+    "cli.operate.find_cluster": {"listed_servers": "live_servers"},
     "cli.settings": {"as_meant": "normalize_value"},
     "client.cluster_state": {
         "ClusterStatus": "client.cluster_checker:CheckResult",

@@ -5,13 +5,19 @@ import time
 
 import pytest
 
+from coreto import LocalCluster
 from coreto.cli import main
+from coreto.cli.launch.role_options import server_folder
 from coreto.cli.operate import control, find_cluster, find_roles
 from coreto.cli.parser import parse
+from coreto.client.chat import ask_reference
+from coreto.client.directory import Directory
+from coreto.launcher.data.key_file import own_key
 from coreto.launcher.data.running_roles import recorded_as_running
 from coreto.net.security import make_key
 from tests.support.advice import advised
 from tests.support.classroom import taught_cluster
+from tests.support.student_system import StudentSystem
 
 pytestmark = pytest.mark.processes
 
@@ -62,6 +68,31 @@ def test_own_role_on_a_default_port_is_not_called_someone_elses(neighbour, capsy
     with recorded_as_running(find_roles.running_roles_folder(), role, port, None):
         port_for("admin", "list")
     assert capsys.readouterr().err.count("may be someone else's") == warnings
+
+
+@pytest.mark.parametrize(("host", "is_ours"), [("", True), ("127.0.0.1", True), ("10.0.0.12", False)])
+def test_broker_on_our_port_is_ours_only_if_it_listens_at_that_host(neighbour, capsys, host, is_ours):
+    options = parse(["chat", "--host", "localhost"])
+    options.directory = Directory()
+    with recorded_as_running(find_roles.running_roles_folder(), "broker", "5555", None, host):
+        assert (find_roles.own_broker(options) is not None) == is_ours
+        assert find_roles.runs_usual_role(5555) == is_ours
+
+
+def test_key_command_prints_the_code_of_a_stopped_server(monkeypatch, tmp_path, capsys):
+    monkeypatch.setattr("platformdirs.user_data_dir", lambda *_names, **_options: str(tmp_path / "data"))
+    server_folder("s1").mkdir(parents=True)
+    code = own_key(server_folder("s1")).code
+    assert main(["key"]) == 0
+    assert capsys.readouterr().out == f"{code}\n"
+
+
+def test_admin_commands_list_a_server_that_is_cut_off_from_the_reference(context, capsys):
+    with LocalCluster() as cluster, StudentSystem() as reference:
+        rows = ask_reference(context, cluster.reference, "list")["list"]
+        reference.defaults["list"] = {"list": rows[:1]}
+        assert main(["admin", "list", "--json", "--reference", reference.address]) == 0
+    assert [row["name"] for row in json.loads(capsys.readouterr().out)["servers"]] == ["s1", "s2", "s3"]
 
 
 def test_status_and_admin_prefer_the_default_ports_to_the_lab_of_this_accounts_server(neighbour, monkeypatch, capsys):
