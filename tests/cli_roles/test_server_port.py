@@ -5,6 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from coreto.cli.launch import roles
 from coreto.cli.launch.role_options import server_port
 from coreto.launcher.config import addresses
 from tests.support.ports import free_base_port
@@ -22,3 +23,18 @@ def test_servers_that_start_together_choose_different_ports(monkeypatch):
         assert [server_port(options, 0, HOST, claims) for _server in range(len(usual) + 1)] == [*usual, "*"]
     with ExitStack() as claims:
         assert server_port(options, 0, HOST, claims) == usual[0]
+
+
+@pytest.mark.parametrize(("taken", "expected"), [((), 5612), ((5612,), 5610)], ids=["free", "taken"])
+def test_restarted_server_keeps_its_port_unless_another_program_has_it(monkeypatch, tmp_path, taken, expected):
+    monkeypatch.setattr(addresses, "is_free", lambda host, port: port not in taken)
+    options = Namespace(base_port=5555, bind=None)
+    roles._save_port_offset(tmp_path, options, f"tcp://{HOST}:5612")
+    assert server_port(options, 2, HOST, last_offset=roles._last_port_offset(tmp_path)) == str(expected)
+
+
+@pytest.mark.parametrize("content", [None, b"", b"\xff\x00", b"99999"])
+def test_server_without_a_usable_port_file_takes_the_port_of_its_rank(tmp_path, content):
+    if content is not None:
+        (tmp_path / roles.PORT_FILE).write_bytes(content)
+    assert server_port(Namespace(base_port=5555), 2, HOST, last_offset=roles._last_port_offset(tmp_path)) == "5602"

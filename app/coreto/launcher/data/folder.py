@@ -20,7 +20,7 @@
     teacher.key      the key with which another machine can replace this one (see `core.take_over`)
     lab.json         how this machine served a lab the last time (see `lab_state`)
 
-A single server (`coreto server`) has `server.db` and `server.lock` directly in its folder.
+A single server (`coreto server`) has `server.db`, `server.lock` and `server.port` directly in its folder.
 
 `start_decision` decides when servers are created (docs/design/replication.md, M0). The servers of a new cluster are
 first built in the *staging* folder, `servers.new/`. To put them in place of old ones, `replace_servers` needs three
