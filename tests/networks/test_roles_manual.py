@@ -82,6 +82,7 @@ def test_recipe_has_the_same_commands_in_both_languages():
 def test_separate_roles_work_from_one_address_with_a_teacher_and_tell_of_an_election(room, placement):
     lab = Recipe(room, placement)
     teacher, student, teacher_host = lab.windows["prof"], lab.windows["ana"], lab.places["broker"].address
+    teacher.shows("Protect the name")  # although it reaches the broker over loopback
     room.write(student, teacher)
     assert not re.search("(reference|proxy|broker) is not responding", student.text + teacher.text)
     assert lab.places["proxy"].does("key").split()[0] == lab.code
