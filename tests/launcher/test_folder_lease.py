@@ -1,6 +1,7 @@
 """Two machines use one folder, and don't see each other's locks."""
 
 import errno
+import os
 import shutil
 import sqlite3
 from concurrent.futures import ThreadPoolExecutor
@@ -12,7 +13,7 @@ import pytest
 
 from coreto.launcher.data import folder_lease
 from coreto.launcher.data.folder import DataFolder
-from coreto.launcher.data.folder_lease import FolderLease
+from coreto.launcher.data.folder_lease import FolderLease, PendingTakeoverError
 from coreto.store import lease_file
 from coreto.store.database import DiskError, StoreError, TakenOverError, open_database, transaction
 from coreto.store.lease_file import Lease, read_lease
@@ -27,9 +28,12 @@ RELEASED_LEASE = Path(__file__).parents[1] / "compatibility/files/lease-1"
 def become(monkeypatch):
     """Returns a function that makes this process act as another machine. All waits are short."""
 
+    held_by_machine = {}
+
     def become(machine):
         monkeypatch.setattr("socket.gethostname", lambda: machine)
         for module in (folder_lease, lease_file):
+            monkeypatch.setattr(module, "held_leases", held_by_machine.setdefault(machine, {}))
             monkeypatch.setattr(module, "lock_table", lambda _folder: machine)
 
     monkeypatch.setattr(folder_lease, "WATCH_SECONDS", 0.01)
@@ -104,6 +108,67 @@ def test_holder_that_wakes_up_after_a_takeover_writes_nothing_more(tmp_path, asl
         with pytest.raises(StoreError, match="lab02"):  # nor does a role that it restarts
             open_database(tmp_path / "other.db", [])
         newcomer.release()
+
+
+DATA_FILES = ["reference/reference.db", "servers/s1/server.db", "servers/s1/server.db-wal"]
+STREAM_FILE = "servers/stream/n1/jetstream/$G/streams/chat/msgs/1.blk"
+
+
+@pytest.mark.skipif(os.name == "nt", reason="Windows can't replace an open file")
+@pytest.mark.parametrize(
+    ("lock", "name", "is_covered"),
+    [
+        *(("lock", name, True) for name in (*DATA_FILES, STREAM_FILE)),
+        ("server.lock", "server.db", True),
+        ("server.lock", "reference.db", False),
+    ],
+)
+def test_late_write_of_the_former_holder_misses_the_file(tmp_path, monkeypatch, become, lock, name, is_covered):
+    monkeypatch.setattr(folder_lease, "SILENCE_SECONDS", 0.05)
+    (tmp_path / f"{lock}.lease").write_bytes(Lease(1, "former", "lab02", "lab02").encode())
+    file = tmp_path / name
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.with_name("server.db").touch()
+    file.write_bytes(b"good")
+    newcomer = FolderLease(tmp_path / f"{lock}.lease")
+    with file.open("rb+") as former_holder:
+        assert newcomer.take()
+        former_holder.write(b"late")
+    newcomer.release()
+    assert file.read_bytes() == (b"good" if is_covered else b"late")
+
+
+def test_takeover_on_a_full_disk_stays_pending_and_leaves_the_data_alone(tmp_path, asleep, become):
+    become("lab02")
+    files = {file: file.stat().st_ino for file in tmp_path.iterdir()}
+    newcomer = FolderLease(tmp_path / "server.lock.lease")
+    with mock.patch("shutil.copyfile", side_effect=OSError(errno.ENOSPC, "No space left")):
+        for _attempt in range(2):  # the second finds this machine's lease, and must not take it for a local crash
+            with pytest.raises(PendingTakeoverError, match="No space left"):
+                newcomer.take()
+            newcomer.release()
+    assert {file: file.stat().st_ino for file in tmp_path.iterdir()} == files
+    assert newcomer.take()
+    assert (tmp_path / "server.db").stat().st_ino != files[tmp_path / "server.db"]
+    assert read_lease(tmp_path / "server.lock.lease").locks == "lab02"  # so a local crash restarts at once
+    newcomer.release()
+
+
+def test_holder_recognises_its_lease_after_a_remount_and_a_new_host_name(tmp_path, asleep, monkeypatch):
+    monkeypatch.setattr("socket.gethostname", lambda: "renamed")
+    monkeypatch.setattr(lease_file, "lock_table", lambda _folder: "remounted")
+    with closing(open_database(tmp_path / "other.db", ["CREATE TABLE rows (text)"])) as restarted:
+        assert restarted.execute("SELECT * FROM rows").fetchall() == []
+
+
+def test_holder_that_finds_another_token_ends_its_program(tmp_path, asleep):
+    lease, _connection = asleep
+    with mock.patch.object(folder_lease.signals, "fail") as fail:
+        lease._beat()
+        assert not fail.called
+        (tmp_path / "server.lock.lease").write_bytes(Lease(1, "newcomer", "lab02", "lab02").encode())
+        lease._beat()
+    assert "lab02" in str(fail.call_args.args[0])
 
 
 def test_commit_during_which_the_folder_is_taken_over_is_not_acknowledged(tmp_path, asleep, become):

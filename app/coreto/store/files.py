@@ -39,6 +39,9 @@ def make_folder(folder: Path) -> None:
     missing = [path for path in (folder, *folder.parents) if not path.exists()]
     for path in reversed(missing):
         path.mkdir(OWNER_ONLY_FOLDER, exist_ok=True)
+        # On Windows, Python 3.12.4 and later give such a folder only to its owner. For an elevated process that is the
+        # group of administrators, which would lock the user's ordinary programs out.
+        make_private(path)
         sync_directory(path.parent)
     folder.mkdir(exist_ok=True)  # raises an error if it is a file
 
@@ -94,6 +97,26 @@ if sys.platform == "win32":
         security.ConvertStringSecurityDescriptorToSecurityDescriptorW(f"D:P{rights}", 1, ctypes.byref(descriptor), None)
         kernel.CloseHandle(token)
         return descriptor
+
+
+def replace_by_copy(path: Path) -> None:
+    """Give a file's name to a copy of it, so that a program that has it open can't change it any more. Do nothing if
+    it is missing. Raise `OSError` if that fails; the file is then unchanged."""
+    import shutil  # few programs ever get here
+
+    if not path.exists():
+        return
+    temporary = path.with_name(f"{path.name}.new")
+    temporary.unlink(missing_ok=True)
+    try:
+        temporary.touch(OWNER_ONLY_FILE)
+        shutil.copyfile(path, temporary)
+        with temporary.open("rb+") as copy:
+            os.fsync(copy.fileno())
+        move(temporary, path)
+    finally:
+        temporary.unlink(missing_ok=True)  # half a copy would keep the disk full
+    sync_directory(path.parent)
 
 
 def write_whole(path: Path, content: bytes) -> None:

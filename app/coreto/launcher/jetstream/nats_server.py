@@ -23,6 +23,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from coreto.launcher.data.folder import FolderLock, try_lock
+from coreto.launcher.program import signals
 from coreto.launcher.supervision.spawn import detached_options, stands_still, suspend, wait_or_kill
 from coreto.net import cancellation
 from coreto.net.own_address import LOOPBACK
@@ -162,6 +163,8 @@ class NatsServer:
         self._stop_with_signal("SIGKILL")
 
     def stop(self) -> None:
+        if signals.failure():  # the folder may be another machine's now, and NATS rewrites its files when it stops
+            self.kill()
         self.resume()  # a paused process would not react to SIGTERM
         self._stop_with_signal("SIGTERM")
 
