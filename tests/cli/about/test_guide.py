@@ -44,11 +44,38 @@ def test_question_sheet_of_a_lesson_contains_no_answers():
     assert "highest rank" not in sheet
 
 
-@pytest.mark.parametrize("words", [["nothing"], ["glossary", "--sheet"]], ids=" ".join)
+@pytest.mark.parametrize("words", [["xylophone"], ["glossary", "--sheet"]], ids=" ".join)
 def test_unknown_chapter_gives_a_one_sentence_error(words):
     finished = run("guide", *words)
     assert finished.returncode == 2
     assert finished.stderr.count("\n") == 1
+
+
+def test_list_is_grouped_as_the_index_is():
+    index = PAGES["en/README.md"].decode()
+    rows = json.loads(run("guide", "--json", "--lang", "en").stdout)["rows"]
+    assert list(dict.fromkeys(row["section"] for row in rows)) == re.findall(r"(?m)^## (.+)", index)
+    assert {row["section"] for row in rows if row["name"] in ("lessons", "failover", "lab")} == {"Teach"}
+
+
+@pytest.mark.parametrize(
+    ("word", "language", "best"),
+    [("Node", "en", "protocol"), ("starter", "en", "protocol"), ("glossario", "pt", "glossary")],
+)
+def test_word_that_is_no_chapter_lists_the_chapters_that_mention_it(word, language, best):
+    finished = run("guide", word, "--lang", language)
+    assert finished.returncode == 2
+    assert finished.stderr.splitlines()[1].split()[:3] == ["coreto", "guide", best]
+    answer = json.loads(run("guide", word, "--lang", language, "--json").stdout)
+    assert (answer["status"], answer["matches"][0], word in answer["error"]) == (2, best, True)
+
+
+def test_link_names_the_chapter_or_file_that_it_leads_to():
+    page = " ".join(run("guide", "protocol", "--lang", "en").stdout.split())
+    assert "(file protocol/starters)" in page
+    assert "(chapter by-hand)" in page
+    assert page.endswith("To get these files, run `coreto guide --save FOLDER`.")
+    assert "(capítulo na-mao)" in " ".join(run("guide", "protocol", "--lang", "pt").stdout.split())
 
 
 def test_saved_guide_contains_every_page_and_the_question_sheets(tmp_path):
