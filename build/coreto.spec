@@ -16,6 +16,7 @@ import licences
 from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.exercises.workers.worker_process import PACKAGED_NAME
 from coreto.launcher.program.unpacked import MARKER
+from coreto.teaching.manual import documents, linked_sources
 
 WORK = Path(os.environ["CORETO_BUILD_WORK"])
 
@@ -63,11 +64,15 @@ UNNEEDED = [
 if sys.platform != "win32":  # where no terminal uses the encodings of East Asia any more
     UNNEEDED += [f"_codecs_{place}" for place in ("cn", "hk", "iso2022", "jp", "kr", "tw")]
 
+# The manual's pages link to these files.
+LINKED_SOURCES = [path.removeprefix("app/coreto/") for path in linked_sources(documents()) if path.endswith(".py")]
+
 analysis = Analysis(
     [str(HERE / "entry.py"), str(HERE / "exercise_entry.py")],
     datas=[
         *collect_data_files("coreto", excludes=["**/*.po"]),
         *collect_data_files("coreto.core", include_py_files=True, includes=["**/*.py"]),  # lessons link to them
+        *collect_data_files("coreto", include_py_files=True, includes=LINKED_SOURCES),
         (str(WORK / "coreto.lock"), "."),
     ],
     hiddenimports=[

@@ -120,3 +120,5 @@ class Plan(NamedTuple):
     """Everything that the class does not see, except headings and comments."""
     warnings: tuple[tuple[int, str], ...] = ()
     """At most one: the first line that seems to be written for a newer format than the file declares, with advice."""
+    lines: tuple[str, ...] = ()
+    """The file without its comments, from which the speaker notes are made."""

@@ -151,6 +151,7 @@ def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: 
         facts=[(number, read_fact(number, line, version)) for number, line in check_lines],
         notes=notes + unclosed,
         warnings=_warnings(blocks, on_cards, version),
+        lines=tuple(lines),
     )
 
 

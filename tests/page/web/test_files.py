@@ -20,7 +20,8 @@ def test_every_static_file_is_used_by_a_page_and_can_be_served():
     names = {file.relative_to(FILES).as_posix() for file in FILES.rglob("*.*")}
     only_types = {name for name in names if name.endswith(("ts", "types.js"))}
     counterexample = {*loaded_by("counterexample/main.js"), *loaded_by("counterexample.css")}
-    assert names - only_types - {"licences.txt"} == {*PAGE, *PHONE, *counterexample, "grading.js"}
+    manual = {*loaded_by("manual.js"), *loaded_by("manual.css")}
+    assert names - only_types - {"licences.txt"} == {*PAGE, *PHONE, *counterexample, "grading.js", *manual}
     assert all(read_file(name) for name in {*PAGE, *PHONE})
 
 

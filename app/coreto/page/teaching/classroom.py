@@ -29,7 +29,7 @@ from coreto.page.teaching.votes import Votes, votes_csv
 from coreto.page.web.routes import Answer, Content, Language, Route, RouteCall, ServerPart, StatusError, lines_on_change
 from coreto.prompt.chat.saved_users import FileMemory
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
-from coreto.texts import LANGUAGES, speaking
+from coreto.texts import LANGUAGES, _, speaking
 
 if TYPE_CHECKING:
     from coreto.page.teaching.own_lessons import OwnLessons
@@ -209,6 +209,8 @@ class Classroom(ServerPart):
         """What the projector gets."""
         self._phone_poll: dict[str, Any] | None = None
         """What phones get: neither the votes of others, nor the answer before its time."""
+        self._plan_key = secrets.token_urlsafe()
+        """In the links to the plans. Unlike the teacher's key, it does no harm in an address bar on the projector."""
 
     def routes(self) -> Iterator[Route]:
         yield Route("GET", "/cards", "watch", self._list_lessons)
@@ -217,6 +219,7 @@ class Classroom(ServerPart):
         yield Route("POST", "/cards/fit", "teach", self._check_fit, PRESENT_BYTES_MAX)
         yield Route("GET", "/cards/now", "watch", _current_time)
         yield Route("GET", "/code", None, _source_code)
+        yield Route("GET", "/plan/{lang}/{name}", None, self._plan_page)
         yield Route("POST", "/vote", "chat", self._vote)
         yield Route("GET", "/votes", "teach", self._votes_table)
         yield Route("POST", "/solved", "teach", self._mark_puzzle_solved)
@@ -251,10 +254,30 @@ class Classroom(ServerPart):
         answer |= {
             "own": [plan.lesson for plan in own_plans],
             "notes": {plan.lesson.name: plan.notes for plan in own_plans},
+            "plan_key": self._plan_key,
         }
         answer["progress"] = await asyncio.to_thread(self._progress.read)
         answer["user"] = await asyncio.to_thread(FileMemory(self._folder.with_name(PEOPLE)).current)
         return answer | {"problems": problems, "folder": str(self._folder), "voted": lessons_with_votes}
+
+    async def _plan_page(self, call: RouteCall) -> Answer:
+        """Return a lesson's speaker notes, with the servers' names that the class has seen."""
+        name, lang = call.names["name"], call.names["lang"]
+        if not (call.is_local and secrets.compare_digest(call.names.get("key", "").encode(), self._plan_key.encode())):
+            return Content(
+                _("Open the plan from the Learn tab, on the computer that runs Coreto.").encode(), status=403
+            )
+        states = self._presentations[name].card_states if name == self._current.lesson else {}
+        servers_by_card = {index: state.cast for index, state in states.items()}
+
+        def read() -> Content:
+            from coreto.page.teaching.manual_pages import plan_page  # markdown-it is slow to import
+
+            if (plan := self._plans(name).get(lang)) is None:
+                raise StatusError(404)
+            return plan_page(plan, servers_by_card, lang)
+
+        return await asyncio.to_thread(read)
 
     async def _mark_puzzle_solved(self, call: RouteCall) -> Answer:
         await asyncio.to_thread(self._progress.mark_puzzle_solved, call.body(SolvedPuzzle).puzzle)

@@ -3,8 +3,8 @@
 - `Host` must be one of our own addresses, so that another site whose name points to this computer gets no answer.
 - A request that changes something must be a POST with JSON from our own page (`Origin`). A page on another port of this
   computer is not our page.
-- Everything except static files and guide chapters needs a key (see `page.web.access_keys`), in a header that other
-  sites cannot send.
+- Everything except static files and the manual needs a key (see `page.web.access_keys`), in a header that other
+  sites cannot send. A link cannot send it either, so lesson plans have their own key (see `page.teaching.classroom`).
 - Chat messages and names are JSON data. The web interface shows them as text, and its policy allows only its own
   scripts.
 """
@@ -36,6 +36,8 @@ HEADERS = {
     "Referrer-Policy": "no-referrer",
     "Cache-Control": "no-store",
 }
+PICTURE_POLICY = "default-src 'none'; style-src 'unsafe-inline'"
+"""The manual's SVG pictures have their styles inside."""
 _HOST_AND_PORT = re.compile(r"(\[[0-9a-f:]+\]|[a-z0-9_.-]{1,253})(?::\d{1,5})?")
 """A host name, perhaps with a port."""
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
@@ -84,6 +86,8 @@ class RequestFilter:
             return web.Response(status=500, headers=HEADERS)
         if not response.prepared:
             response.headers.update(HEADERS)
+            if response.content_type == "image/svg+xml":
+                response.headers["Content-Security-Policy"] = PICTURE_POLICY
         return response
 
     def handler_of(self, route: Route) -> Handler:
@@ -120,7 +124,8 @@ class RequestFilter:
         except TimeoutError:
             raise StatusError(400) from None
         parameters = {**request.query, **request.match_info}
-        return RouteCall(access_level, request.remote or "", parameters, body, request.headers.get(TAB_HEADER, ""))
+        tab_name = request.headers.get(TAB_HEADER, "")
+        return RouteCall(access_level, request.remote or "", parameters, body, tab_name, is_local(request.transport))
 
 
 def _compress(request: web.Request, response: web.Response, gzipped: bytes) -> None:

@@ -48,6 +48,8 @@ class RouteCall(msgspec.Struct, frozen=True):
     """The values of the placeholders in the path, and of the query."""
     raw: bytes = b""
     tab_name: str = ""
+    is_local: bool = False
+    """Whether the browser runs on this computer."""
 
     @property
     def tab(self) -> str:

@@ -16,6 +16,7 @@ export const listing = {
   notes: {},
   voted: [],
   folder: "",
+  plan_key: "",
   user: "",
   progress: { lesson: "", card: 0, finished: [], solved: [] },
 };

@@ -16,6 +16,7 @@ import { LearnerCard } from "./learner-card.js";
 import { isAlone, learner, player } from "./learner.js";
 import { addLesson, listing, loadLessons, saveVotes } from "./listing.js";
 import { marked } from "./marked.js";
+import { PlanLink } from "./plan-link.js";
 import { advance, back, hear, isElsewhere, lessonNow, mayPresent, presenter, start } from "./presenter.js";
 import { isForgotten, keepMoment } from "./scene.js";
 import "./way-in.js";
@@ -59,7 +60,7 @@ function LessonItem({ lesson, number }) {
     <${PuzzleShortcuts} lesson=${name} /><${ExerciseShortcuts} lesson=${name} />
     ${isAlone() && html`<${ProgressMark} name=${name} />`}
     ${listing.voted.includes(name) && html`<button onClick=${() => saveVotes(name)}>${texts.saveVotes}</button>`}
-    ${number ? html`<a href="guide/${language()}/${name}" target="_blank">${texts.plan}</a>` : html`<code class="soft">${name}</code>`}
+    ${!number && html`<code class="soft">${name}</code>`}<${PlanLink} name=${name} />
     ${mayPresent() && html`<button class="primary" disabled=${presenter.isWorking} onClick=${() => start(name)}>${texts.start}</button>`}
     <${Misfit} name=${name} /></li>`;
 }
@@ -91,7 +92,7 @@ function OwnLessons() {
     <ol>${listing.own.map((lesson) => html`<${LessonItem} lesson=${lesson} number=${0} />`)}</ol>
     ${[...listing.problems, problem].map((text) => text && html`<p class="notice bad" role="alert">${text}</p>`)}
     <p class="row wrapped"><label class="lesson-add">${texts.add}<input class="unseen" type="file" onChange=${add} /></label>
-      <a href="guide/${language()}/lessons" target="_blank">${texts.how}</a></p>
+      <a href="manual/${language()}/lesson-format" target="_blank">${texts.how}</a></p>
     ${listing.own.length + listing.problems.length > 0 && html`<p class="soft">${texts.kept} <code>${listing.folder}</code></p>`}
   </section>`;
 }

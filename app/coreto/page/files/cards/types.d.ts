@@ -63,6 +63,8 @@ export interface Listing {
   /** For each own lesson, the lines of its file that the class does not see. */
   notes: Record<string, [number, string][]>;
   folder: string;
+  /** Opens the plans; empty without the teacher's key. */
+  plan_key: string;
   /** The lessons that have votes to save. */
   voted: string[];
   /** Who is logged in at the prompt, or "". */

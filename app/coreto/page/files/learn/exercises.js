@@ -19,7 +19,7 @@ export function ExercisesOf({ lesson }) {
     const isSolved = listing.progress.solved.includes(SOLVED_PREFIX + name);
     return html`<p class="row wrapped" data-exercise=${name}>
       <span class="soft">${texts().kind}</span>
-      <a href="guide/${language()}/${name}" target="_blank">${title}</a>
+      <a href="manual/${language()}/${name}" target="_blank">${title}</a>
       ${isSolved && html`<b class="ok">✓ ${texts().solved}</b>`}
       ${!isSolved && html`<span class="soft">${texts().start}</span><code>coreto learn ${name}</code>`}
     </p>`;
@@ -37,7 +37,7 @@ export function ExerciseShortcuts({ lesson }) {
     const isSolved = listing.progress.solved.includes(SOLVED_PREFIX + name);
     const isOpen = name === openName;
     const howToBegin = html`<p class="row wrapped lesson-begin" ref=${scrollIntoView}>
-      <span class="soft">${texts().task}</span><a href="guide/${language()}/${name}" target="_blank">${title}</a>
+      <span class="soft">${texts().task}</span><a href="manual/${language()}/${name}" target="_blank">${title}</a>
       <span class="soft">${texts().start}</span><code>coreto learn ${name}</code></p>`;
     return html`<button class="lesson-extra" data-offer=${name} title=${title} aria-expanded=${isOpen} onClick=${() => setOpenName(isOpen ? "" : name)}>
       ${isSolved ? html`<span class="num is-solved">✓</span>` : html`<code aria-hidden="true">.py</code>`}${texts().kind}<span class="unseen">: ${title}</span></button>${isOpen && howToBegin}`;

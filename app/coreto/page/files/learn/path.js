@@ -6,7 +6,6 @@ import { app, page } from "../frame/app.js";
 import { addLearnSection, addTab, learnSections } from "../frame/registry.js";
 import { language } from "../texts/catalogue.js";
 import { learnTexts } from "../texts/learn.js";
-import { guide } from "./guide.js";
 import "./script-panels.js";
 import { Steps, TOUR, offeredSteps } from "./steps.js";
 
@@ -24,10 +23,9 @@ function Further() {
 
 function Manual() {
   const texts = learnTexts().reading;
-  const links = guide().chapters.map(
-    ({ name, title }) => html`<li><a href="guide/${language()}/${name}" target="_blank">${title}</a></li>`,
-  );
-  return html`<h2>${texts.title}</h2><details><summary>${texts.all}</summary><ul class="pages">${links}</ul></details>`;
+  return html`<div class="row wrapped"><h2>${texts.title}</h2>
+    <a href="manual/docs/${language()}/README.md" target="_blank">${texts.all}</a>
+    <a href="manual/docs/protocol/starters" target="_blank">${texts.starters}</a></div>`;
 }
 
 const Learn = () =>

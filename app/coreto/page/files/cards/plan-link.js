@@ -1,0 +1,15 @@
+// The link to a lesson's plan, which opens in another tab.
+
+import { html } from "../base/view.js";
+import { language } from "../texts/catalogue.js";
+import { lessonTexts } from "../texts/lessons.js";
+import { listing } from "./listing.js";
+
+/** @param {{ name: string, card?: number }} props `card` counts from 0 */
+export function PlanLink({ name, card }) {
+  const anchor = card === undefined ? "" : `#card-${card + 1}`;
+  const lesson = `${language()}/${encodeURIComponent(name)}`;
+  // A screen that only watches has no key for the plans, and gets the chapter's text.
+  const address = listing.plan_key ? `plan/${lesson}?key=${listing.plan_key}${anchor}` : `guide/${lesson}`;
+  return html`<a class="lesson-plan" href=${address} target="_blank">${lessonTexts().plan}</a>`;
+}

@@ -1,0 +1,5 @@
+// A page of the manual uses the colours chosen in the web interface.
+
+import { applyTheme } from "./base/preferences.js";
+
+applyTheme();
