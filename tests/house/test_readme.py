@@ -16,6 +16,7 @@ SAME_COMMANDS = (
     "puzzles",
     "report",
     "running",
+    "roles",
     "lab",
     "operations",
     "security",

@@ -19,8 +19,16 @@ TEACHER_ONLY = ("/class mute prof", "/remove s1", "/promote s1 now", "/hold-elec
 
 def recipe(language):
     """Return the machine's number and the words of each command."""
-    text = (DOCS / language / "running.md").read_text("utf-8").replace("\\\n", " ")
+    text = (DOCS / language / "roles.md").read_text("utf-8")
     return [(int(number), shlex.split(line)) for number, line in re.findall(r"lab-0(\d)\$ coreto (.*)", text)]
+
+
+def settings_file():
+    return re.search(r"```toml\n(.*?)```", (DOCS / "en/roles.md").read_text("utf-8"), re.DOTALL)[1]
+
+
+def with_hosts(text, hosts):
+    return re.sub(r"192\.168\.0\.1(\d)", lambda found: hosts[int(found[1]) - 1], text)
 
 
 class Recipe:
@@ -35,14 +43,12 @@ class Recipe:
 
     def _run(self, number, words):
         command, machine = words[0], self.machines[number]
-        if command == "server":  # its flags name the machines of the three roles
-            hosts = [self.places[role].address for role in ROLES]
-        else:
-            hosts = [self.machines[number].address for number in (1, 2, 3)]
-        words = [re.sub(r"192\.168\.0\.1(\d)", lambda found: hosts[int(found[1]) - 1], word) for word in words]
-        words = [word.replace("CODE", self.code) for word in words]
+        words = [with_hosts(word, [self.machines[number].address for number in (1, 2, 3)]) for word in words]
         if command == "key":
             self.code = machine.does(*words).split()[0]
+            settings = with_hosts(settings_file(), [self.places[role].address for role in ROLES])
+            for number in (1, 2, 3):
+                (self.machines[number].home / "coreto.toml").write_text(settings.replace("CODE", self.code), "utf-8")
         elif command == "status":
             machine.comes_to(*words)
         elif command == "admin":

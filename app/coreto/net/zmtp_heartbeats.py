@@ -1,14 +1,14 @@
 """The only way to turn on ZeroMQ's own heartbeats for a socket: PING and PONG of its wire protocol, ZMTP.
 
 Heartbeats detect a dead connection quickly, but together with a bounded queue they can abort the process
-(docs/design/architecture.md §5):
+(`!_io_error` in libzmq 4.3.5's `stream_engine_base.cpp`):
 
 1. The incoming queue of a connection is full, so libzmq stops reading it.
 2. The connection breaks.
 3. libzmq must send or answer a heartbeat on it, and an assertion fails.
 
 No thread is guaranteed to read in time: it may be flooded, or blocked on a disk. So a socket has either heartbeats or a
-limit on its incoming queue, never both:
+limit on its incoming queue, never both. A listening port can't opt out, because any client may send heartbeats:
 
 | socket | dead connections are found by | what keeps its queue short |
 |---|---|---|

@@ -299,7 +299,7 @@ def copy_folder(lab, name):
 
     losers = eventually(replaced_machines, SECONDS / 3)
     # Without its own server, the original finds no other server, and so never meets the copy.
-    # Exempt by running.md: "A server with stale files has lost votes and writes that it acknowledged, so it halts"
+    # Exempt by data.md: "A server with stale files has lost votes and writes that it acknowledged, so it halts"
     if not losers and "This folder is an older copy" in original.unread:
         losers = [original]
     require(len(losers) == 1, "a lab has one first machine", f"replaced: {[machine.name for machine in losers]}")

@@ -149,7 +149,7 @@ class Teacher(Model):
         held = self.texts_in(machine.server_file(name).parent for name in self.servers_on(machine) - self.wiped)
         is_done, said = self.run_offline(machine, "recover", "--new-cluster")
         if is_done:
-            # Exempt by running.md: "continue with one server if at least half of the voters lost their data"
+            # Exempt by data.md: "continue with one server if at least half of the voters lost their data"
             self.acknowledged = held if "are LOST" in said else self.acknowledged
             self.found_cluster(machine, machine.data)
         return is_done
