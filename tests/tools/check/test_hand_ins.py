@@ -28,6 +28,7 @@ from tests.tools.check.system.simulation import recorded
 pytestmark = pytest.mark.processes
 
 COMPOSE = "services:\n  a:\n    build: .\n"
+HINT = "If they belong to different groups, run `coreto check folder` on the folder that holds them."
 
 
 def zipped(path, files):
@@ -197,8 +198,41 @@ def test_loose_files_form_one_submission_and_ambiguous_submissions_get_no_grade(
     groups = {group.name: group for group in check_class()}
     assert "no-login" in check_class.ran
     assert [groups[name].is_judged() for name in ("ana_11", "bia_12", "good", "odd")] == [True, False, True, False]
-    assert groups["bia_12"].notes == ("Any of these may be the project: chat.zip, forum.zip. Remove the others.",)
+    assert groups["bia_12"].notes == (
+        f"Any of these may be the project: chat.zip, forum.zip. Remove the others. {HINT}",
+    )
     assert groups["good"].count("wrong") == 0
+    assert HINT not in groups["good"].notes
+
+
+def test_each_group_of_a_section_gets_a_row_and_other_unchecked_projects_are_named(check_class, tmp_path):
+    def projects(*folders):
+        return {f"{folder}/compose.yaml": f"# {folder}" for folder in folders}
+
+    download = tmp_path / "class"
+    others = {hand_in.name for hand_in in find_hand_ins(download)[0]}
+    for name, text in projects("Turma A/ana", "Turma A/bia", "noite/grupo1", "noite/grupo2").items():
+        (download / name).parent.mkdir(parents=True)
+        (download / name).write_text(text)
+    zipped(download / "manha.zip", projects("manha/g3", "manha/g4"))
+    zipped(download / "g5.zip", projects("parte-1", "parte-2"))
+    zipped(download / "g6.zip", projects("g6-v1", "g6-v2"))
+    zipped(download / "tarde.zip", projects("time1", "time2"))
+    groups = {group.name: group for group in check_class() if group.name not in others}
+    in_sections = {"Turma A/ana", "Turma A/bia", "noite/grupo1", "noite/grupo2", "manha/g3", "manha/g4"}
+    assert set(groups) == in_sections | {"g5", "g6", "tarde"}
+    summary = list(tables.folder_lines(list(groups.values()), formats.read_weights(None)))
+    assert "tarde: time2/compose.yaml was used rather than time1/compose.yaml." in summary
+    assert [line for line in summary if HINT in line] == [f"g6: {HINT}", f"tarde: {HINT}"]
+
+
+def test_entry_that_cannot_be_stored_is_named_and_the_rest_is_unpacked(tmp_path):
+    archive = zipped(tmp_path / "g.zip", {"a": "file", "a/b": "below a file", "c/d": "", "c": "", "compose.yaml": ""})
+    project = open_project(archive, tmp_path / "scratch")
+    assert project.compose.name == "compose.yaml"
+    assert project.notes == [
+        f"Skipped {name}: this computer can't store a file with that name." for name in ("a/b", "c")
+    ]
 
 
 @pytest.mark.expects_crash("RuntimeError")
