@@ -198,3 +198,4 @@ def test_startup_crash_is_reported_once_and_dependent_rules_are_marked_not_reach
     assert (crash.rule, crash.result, crash.lines[0]) == ("P1", "no verdict", f"{victim} | Error: address in use")
     assert [one.rule for one in blocked if (one.result, one.needs) != ("not reached", ("P1",))] == []
     assert "\n".join(report_lines(report)).count("P1 shows its error") == bool(blocked)
+    assert all(f"{one.rule}: " in one.lines[0] and one.lines[0] in "\n".join(report_lines(report)) for one in blocked)
