@@ -117,6 +117,8 @@ settings = {"console": True, "upx": False, "icon": str(WORK / icon) if icon else
 def is_for_exercises(module):
     """Whether a worker may import it: Python's library without its large parts, and little else."""
     package, _dot, rest = module.partition(".")
+    if module in PUBLIC_API_MODULES:
+        return True
     if package == "coreto":
         return rest.partition(".")[0] in ("", "_compat", "exercises", "texts") or rest in EXERCISE_EXTRAS
     if package in ("asyncio", "concurrent"):
@@ -126,6 +128,9 @@ def is_for_exercises(module):
     return package in ("msgpack", "msgspec", "typing_extensions")
 
 
+# A solution may import anything that `coreto` exports.
+LIST_MODULES = "from coreto import *; import sys; print(*sys.modules)"
+PUBLIC_API_MODULES = set(subprocess.check_output([sys.executable, "-c", LIST_MODULES], text=True).split())
 # Only an executable's own options can fix its hash seed. A learner's sets need a fixed one, and the servers a secret one.
 EXERCISE_EXTRAS = ("simulator", "simulator.virtual_time")
 scripts = [script for script in analysis.scripts if script[0] != "exercise_entry"]

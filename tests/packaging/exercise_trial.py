@@ -8,12 +8,14 @@ import subprocess
 import sys
 import zipfile
 
+import coreto
 from coreto.exercises.student_code.imports import STANDARD_MODULES
 from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
 from tests.support.exercises import ROOT, solution_text
 
 SET_ORDER = "''.join(set('abcdefghijklmnop'))"
 CLOCK_LINE = "self.clock = clock"
+EVERY_EXPORT = f"from coreto import *\nfrom coreto import {', '.join(coreto.__all__)}\n"
 EDITS = {
     "right.py": "import hashlib; self.clock = clock; [hashlib.new(name) for name in hashlib.algorithms_guaranteed]",
     "set.py": f"raise ValueError({SET_ORDER})",
@@ -49,6 +51,14 @@ def try_exercises(run, folder):
     seeded = {**os.environ, "PYTHONHASHSEED": "0"}
     order = subprocess.check_output([sys.executable, "-c", f"print({SET_ORDER})"], text=True, env=seeded).strip()
     assert rows["set.py"]["sentence"].endswith(order)
+
+    with zipfile.ZipFile(folder / "names.zip", "w") as archive:
+        archive.writestr("ana/mine.py", "import aux\n" + solution_text("lamport"))
+        archive.writestr("ana/aux.py", "")
+        archive.writestr("bia/mine.py", EVERY_EXPORT + solution_text("lamport"))
+        archive.writestr("bia/Why?.pdf", "%PDF")
+    rows = json.loads(run("simulate", "names.zip", "--seeds", "0", "--json"))["files"]
+    assert [(row["hand_in"], row["result"]) for row in rows] == [("ana", "passed"), ("bia", "passed")], rows
 
     debugged = solution_text("lamport", {CLOCK_LINE: f"print('olá ✓'); breakpoint()\n        {CLOCK_LINE}"})
     (folder / "relógio.py").write_text(debugged, "utf-8")

@@ -20,7 +20,8 @@ from coreto.launcher.program.unpacked import PREFIX
 from coreto.page.web.bundle import bundle
 from coreto.simulator.puzzles.reading import puzzles
 from tests.packaging.conftest import ROOT
-from tests.packaging.exercise_trial import try_exercises
+from tests.packaging.exercise_trial import EVERY_EXPORT, try_exercises
+from tests.packaging.manual_trial import check_manual
 from tests.support.cluster import LOGGED
 from tests.support.lenses import tab
 from tests.support.own_network import machine_network
@@ -113,7 +114,7 @@ def test_packaged_program_runs_an_exercise_with_the_debugger_and_the_listed_modu
     monkeypatch.chdir(tmp_path)
     assert call(programs[kind], settings, "learn", "lamport").returncode == 0
     starter = Path("lamport.py").read_text("utf-8")
-    imports = "".join(f"import {module}\n" for module in STANDARD_MODULES)
+    imports = "".join(f"import {module}\n" for module in STANDARD_MODULES) + EVERY_EXPORT
     Path("lamport.py").write_text(
         imports + starter.replace("self.clock += 1", "breakpoint(); self.clock += 1"), "utf-8"
     )
@@ -161,6 +162,7 @@ def test_packaged_program_serves_the_web_interface(family, kind):
     address = family(kind).ready["page"].partition("#")[0]
     with build_opener(ProxyHandler({})).open(f"{address}files/main.js", timeout=SECONDS) as answer:
         assert answer.read().decode() == bundle("main.js")
+    check_manual(address)
 
 
 @pytest.mark.nightly("a stage with a browser would build the programs a second time")

@@ -1,5 +1,6 @@
 """The wheel in an empty environment, the sdist, and the folder build/, which setuptools must not change."""
 
+import json
 import os
 import subprocess
 import sys
@@ -11,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.packaging.conftest import pip_wheel
+from tests.packaging.manual_trial import check_manual
 from tests.support.own_network import machine_network
 from tests.support.ports import free_base_port
 from tests.support.program import environment
@@ -72,6 +74,23 @@ def test_installed_wheel_contains_the_guide(inside, tmp_path):
     finished = call(tmp_path, inside / "coreto", "guide", "--save", "course")
     assert finished.returncode == 0, finished.stderr
     assert (tmp_path / "course/protocol/starters/client.py").exists()
+
+
+def test_installed_wheel_serves_the_manual(inside, tmp_path):
+    command = [
+        inside / "coreto",
+        "up",
+        "--no-repl",
+        "--ready-json",
+        "--ephemeral",
+        "--base-port",
+        str(free_base_port()),
+    ]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment(), cwd=tmp_path) as process:
+        try:
+            check_manual(json.loads(process.stdout.readline())["page"].partition("#")[0])
+        finally:
+            process.terminate()
 
 
 def contents(wheel):

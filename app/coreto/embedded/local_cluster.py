@@ -13,7 +13,6 @@ from typing import Any, Self
 from coreto.client.arguments import check_type
 from coreto.client.client import Client
 from coreto.client.errors import ArgumentError
-from coreto.embedded.cluster_thread import ClusterThread
 from coreto.embedded.patched_python import check_python_is_unpatched
 from coreto.journal.event import Event
 from coreto.launcher.config.addresses import BASE_PORT_MAX, SERVERS_MAX
@@ -35,6 +34,9 @@ class LocalCluster:
     def __init__(
         self, servers: int = 3, *, data: str | os.PathLike[str] | None = None, base_port: int | None = None
     ) -> None:
+        # `from coreto import *` in an exercise must not load, or make the executable's worker bundle, every role.
+        from coreto.embedded.cluster_thread import ClusterThread
+
         _check_range("servers", servers, SERVERS_MAX)
         if base_port is not None:
             _check_range("base_port", base_port, BASE_PORT_MAX)

@@ -1,0 +1,14 @@
+"""What every packaged Coreto must serve of the manual."""
+
+from urllib.request import ProxyHandler, build_opener
+
+from coreto.page.teaching.manual_pages import manual_content
+from coreto.teaching.manual import documents, linked_sources
+
+
+def check_manual(address):
+    """Each page, picture and source file must be what a checkout serves, so no link is missing."""
+    pages = documents()
+    for path in (*(f"docs/{name}" for name in pages if not name.endswith(".pyc")), *linked_sources(pages)):
+        with build_opener(ProxyHandler({})).open(f"{address}manual/{path}", timeout=60) as answer:
+            assert answer.read() == manual_content(path, is_local=True).body, path
