@@ -495,6 +495,7 @@ RENAMED = {
     "tools.check.classes.group": {"Group": "GroupResults"},
     "tools.check.classes.hand_ins": {"Project": "HandInProject"},
     "tools.check.classes.pairs": {"Pair": "PairResult"},
+    "tools.check.classes.solution_files": {"without_folders": "_compat.project_files:without_folders"},
     "tools.check.dialects": {"learn": "learn_request_names", "propose": "propose_dialect"},
     "tools.check.program_record": {
         "Act": "CheckerAction",

@@ -90,6 +90,11 @@ class ProjectRules(NamedTuple):
         solutions = [
             file for file in programs if not any(self.is_helper_of(file, other) for other in importers[file.name])
         ]
+        imported = [file for file in programs if file not in solutions and self._is_due(declared_exercise(file.source))]
+        solutions = [
+            file._replace(base=next((base for base in imported if base.name in helper_paths(file)), None))
+            for file in solutions
+        ]
         return self._without_other_parts(solutions or programs)
 
     def is_named_after_exercise(self, file: ClassFile) -> bool:

@@ -18,7 +18,8 @@ CANDIDATES_MAX = 8
 
 
 def files_to_judge(entry: Entry) -> list[HandIn]:
-    return [candidate.file.for_judging() for candidate in (entry, *entry.rivals)[:CANDIDATES_MAX] if candidate.file]
+    files = [candidate.file for candidate in (entry, *entry.rivals)[:CANDIDATES_MAX]]
+    return [file.for_judging() for file in (*files, entry.file and entry.file.base) if file]
 
 
 def verdict_of_row(entry: Entry, verdicts_by_name: Mapping[str, FileVerdict]) -> FileVerdict:
@@ -30,7 +31,11 @@ def verdict_of_row(entry: Entry, verdicts_by_name: Mapping[str, FileVerdict]) ->
     verdict = max(verdicts, key=lambda verdict: len(verdict.passed_levels))
     if entry.layout_warning and verdict.failure and verdict.failure.rule == "import":
         verdict = replace(verdict, failure=Failure(NOT_JUDGED, f"{verdict.failure.sentence} {entry.layout_warning}"))
-    if not entry.rivals:
+    base_verdict = verdicts_by_name[str(entry.file.base.shown)] if entry.file.base else None
+    # A subclass that fails where its base passes may be an experiment. A base that fails may just be abstract.
+    if base_verdict and base_verdict.result == "passed" and verdict.result == "failed":
+        verdicts.append(base_verdict)
+    if len(verdicts) == 1:
         return replace(verdict, remark=entry.remark)
     results = "; ".join(map(_result_text, verdicts))
     if untested := [candidate.name for candidate in candidates[CANDIDATES_MAX:]]:

@@ -1,18 +1,20 @@
-"""Chooses the files of a student's project that are copied to the scratch folder."""
+"""`exercises.project_files` from 0.14.0, which copied a project to the scratch folder."""
 
 from __future__ import annotations
 
 import os
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
+from typing import TypeVar
 
-from coreto.exercises.scratch_folder import ProjectFiles
 from coreto.exercises.student_code.helper_files import PARENTS_MAX
 from coreto.exercises.student_code.source_files import PYTHON_ENDINGS
 
+ProjectFiles = Mapping[Path, bytes | None]
+File = TypeVar("File")
 FILE_BYTES_MAX = 64 * 1024
 COPIES_MAX = 200
 """Maximum files and folders in a scratch folder."""
@@ -81,3 +83,8 @@ def _entries_below(top: Path) -> Iterator[Path]:
                     yield Path(entry)
                     if entry.is_dir(follow_symlinks=False) and not os.path.ismount(entry):
                         folders.append(Path(entry))
+
+
+def without_folders(files: Iterable[File]) -> list[File]:
+    """A class's list of files has no entries for folders."""
+    return list(files)
