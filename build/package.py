@@ -42,28 +42,39 @@ def main() -> int:
     write_lock(WORK / "parts" / "coreto.lock")
     archive.forget(dist, VERSION)
     try:
-        results = build(dist)
+        results = build(WORK / "untried")
         requirement = check_glibc(WORK / "made") if sys.platform == "linux" else ""
-        programs = {
-            kind: trial.unpack(result, WORK / "trial" / trial.DESKTOP / kind) for kind, result in results.items()
-        }
-        for kind, program in programs.items():
-            trial.prove(program, WORK / "trial" / f"{kind}-temporary")
-            trial.use(program, WORK / "trial" / trial.DESKTOP / f"{kind}-home")
-            if options.clean_root:
-                clean_root.prove(program, ROOT / ".cache" / "clean-root")
-    except (trial.TrialError, clean_root.RootError, subprocess.SubprocessError) as error:
+    except (trial.TrialError, subprocess.SubprocessError) as error:
         print(error, file=sys.stderr)
-        archive.forget(dist, VERSION)  # what does not work is not kept
         return 1
+    # A release takes whatever is in `dist`, so a program gets there only after its trial.
+    programs = {}
     for kind, result in results.items():
-        print(f"{kind:<7} {result.stat().st_size / MEBIBYTE:5.1f} MiB  {result}")
+        if program := try_out(kind, result, in_clean_root=options.clean_root):
+            programs[kind] = program
+            print(f"{kind:<7} {result.stat().st_size / MEBIBYTE:5.1f} MiB  {dist / result.name}")
+            shutil.move(result, dist)
+            shutil.move(result.with_name(f"{result.name}.sha256"), dist)
     if requirement:
         print(requirement)
     if options.measure:
         for kind, program in programs.items():
             print(f"{kind:<7} {trial.measure(program)}", flush=True)
-    return 0
+    return 0 if len(programs) == len(results) else 1
+
+
+def try_out(kind: str, result: Path, *, in_clean_root: bool) -> Path | None:
+    """Return the unpacked program, or None if it doesn't work."""
+    try:
+        program = trial.unpack(result, WORK / "trial" / trial.DESKTOP / kind)
+        trial.prove(program, WORK / "trial" / f"{kind}-temporary")
+        trial.use(program, WORK / "trial" / trial.DESKTOP / f"{kind}-home")
+        if in_clean_root:
+            clean_root.prove(program, ROOT / ".cache" / "clean-root")
+    except (trial.TrialError, clean_root.RootError, subprocess.SubprocessError) as error:
+        print(error, file=sys.stderr)
+        return None
+    return program
 
 
 def parse() -> argparse.Namespace:
@@ -83,6 +94,7 @@ def write_lock(path: Path) -> None:
 def build(dist: Path) -> dict[str, Path]:
     """Build the folder and the file; return what is in `dist`, the folder as a zip."""
     made = WORK / "made"
+    dist.mkdir()
     command = [sys.executable, "-m", "PyInstaller", "--noconfirm", "--log-level", "WARN"]
     command += ["--workpath", str(WORK / "pyinstaller"), "--distpath", str(made), str(BUILD / "coreto.spec")]
     print("+", *command, file=sys.stderr, flush=True)

@@ -13,13 +13,16 @@ from pathlib import Path
 import make
 
 UNRELEASED = "Unreleased"
+SYSTEMS = ("linux-x86_64", "windows-x86_64", "macos-arm64", "macos-x86_64")
+"""What the release workflow builds for, as `archive.system` names it."""
 
 
 def main() -> int:
     """Check, then build sdist, wheel and programs; return 0, or 1 when something is not as it should be."""
     options = parse()
     if options.notes:
-        sys.stdout.buffer.write(notes(make.ROOT).encode())
+        warning = missing_downloads(options.downloads) if options.downloads else ""
+        sys.stdout.buffer.write((warning + notes(make.ROOT)).encode())
         return 0
     problems = list(check(make.ROOT))
     for problem in problems:
@@ -41,7 +44,19 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--check", action="store_true", help="only see whether version, changelog and tag agree")
     parser.add_argument("--rehearse", action="store_true", help="build even if they do not agree; the status is then 1")
     parser.add_argument("--notes", action="store_true", help="only print the changes of the newest version")
+    parser.add_argument("--downloads", type=Path, metavar="FOLDER", help="with --notes: name what this folder lacks")
     return parser.parse_args()
+
+
+def missing_downloads(dist: Path) -> str:
+    """Return a paragraph that names the downloads that aren't in `dist`, or an empty string."""
+    patterns = {"the wheel": r".*\.whl", "the sdist": r".*\.tar\.gz"}
+    for system in SYSTEMS:
+        patterns[f"the zip for {system}"] = rf".*-{system}-\w+\.zip"
+        patterns[f"the single file for {system}"] = rf".*-{system}-\w+(\.exe)?"
+    names = [path.name for path in dist.glob("*")]
+    missing = [label for label, pattern in patterns.items() if not any(re.fullmatch(pattern, name) for name in names)]
+    return f"**Missing, because the build or its self-test failed:** {', '.join(missing)}.\n\n" if missing else ""
 
 
 def notes(root: Path) -> str:

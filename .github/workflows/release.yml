@@ -1,4 +1,5 @@
-# Builds a tagged version on every system, by the scripts that people run too, and publishes what they made.
+# Builds a tagged version on every system, by the scripts that people run too, and drafts a release from what they made.
+# The tests run beside the builds. A person reads their results, and then publishes the draft.
 name: release
 
 on:
@@ -81,18 +82,20 @@ jobs:
       - name: Rehearse
         if: github.ref_type != 'tag'
         run: scripts/build --measure
+      # dist/ has only the programs that passed their trial, so one that failed doesn't withhold the other.
       - name: Keep one sdist and one wheel
-        if: runner.os != 'Linux'
+        if: ${{ !cancelled() && runner.os != 'Linux' }}
         run: rm -f dist/*.whl dist/*.tar.gz
       - uses: actions/upload-artifact@v6
+        if: ${{ !cancelled() }}
         with:
           name: dist-${{ matrix.system }}
           path: dist/
           if-no-files-found: error
 
   publish:
-    if: github.ref_type == 'tag'
-    needs: [test, nightly, long-tests, build]
+    if: ${{ !cancelled() && github.ref_type == 'tag' }} # also if a build has failed
+    needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
@@ -102,10 +105,11 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           path: dist
+          pattern: dist-*
           merge-multiple: true
-      - name: Publish
+      - name: Draft the release
         run: |
-          python3 build/release.py --notes >notes.md
-          gh release create "$GITHUB_REF_NAME" --verify-tag --title "$GITHUB_REF_NAME" --notes-file notes.md dist/*
+          python3 build/release.py --notes --downloads dist >notes.md
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" --notes-file notes.md dist/*
         env:
           GH_TOKEN: ${{ github.token }}
