@@ -44,7 +44,10 @@ def test_lesson_can_be_chosen_by_its_number(go_on):
     assert go_on("/learn 1") == go_on("/learn coordinator-killed")
 
 
-def test_learn_command_opens_the_lesson_in_the_browser(go_on, control):
+def test_learn_command_opens_the_lesson_in_the_browser(go_on, control, monkeypatch):
+    monkeypatch.setattr("coreto.launcher.program.desktop.has_browser", lambda: False)
+    assert "Open this address in a browser" in go_on("/learn bully")[0]
+    monkeypatch.setattr("coreto.launcher.program.desktop.has_browser", lambda: True)
     assert "open in your browser" in go_on("/learn bully")[0]
     assert control.asked[-1].lesson == "bully"
     assert "Type /page and open Learn" in " ".join(go_on("/learn figure-8")[0].split())

@@ -22,6 +22,7 @@ from coreto.journal.event import Event
 from coreto.journal.event_sentences import sentence_for_code
 from coreto.journal.events import CoordinatorNamed, Found, Sent
 from coreto.journal.tapped_sentences import ROLE_NAMES
+from coreto.launcher.program.desktop import opened_sentence
 from coreto.output.results import Column, Done, Leave, Result, Rows
 from coreto.prompt.cluster.server_names import COORDINATOR_WORDS, resolve_server
 from coreto.prompt.errors import ChatError, UsageError
@@ -209,7 +210,10 @@ class TappedProject:
     def page(self) -> Done:
         if self.show_page is None:
             raise ChatError(_("There is no web interface, because `coreto tap` was started with --no-page."))
-        return Done(_("The web interface is open in your browser: {address}", address=self.show_page()))
+        address = self.show_page()
+        return Done(
+            opened_sentence(_("The web interface is open in your browser: {address}", address=address), address)
+        )
 
     def wait(self, rest: str) -> Done:
         wait(self.run, read_duration(rest))
