@@ -205,6 +205,14 @@ def test_chapter_of_the_guide_can_be_read_without_a_key(site):
     assert site.ask("/guide/pt/nothing").status == site.ask("/guide/xx/first-chat").status == 404
 
 
+@pytest.mark.parametrize(("cookie_bytes", "status"), [(30_000, 200), (70_000, 400)])
+def test_other_programs_cookies_neither_block_the_page_nor_print_a_traceback(
+    cookie_bytes, status, site, caplog, capsys
+):
+    assert site.ask("/", Cookie="session=" + "x" * cookie_bytes).status == status
+    assert (caplog.text, capsys.readouterr().err) == ("", "")
+
+
 def test_scenario_that_does_not_exist_is_refused(site):
     assert site.ask("/play", method="POST", body={"name": "../x", "lang": "en"}).status == 400
 

@@ -19,7 +19,7 @@ from coreto.page.hosting.process_pipes import listen
 from coreto.page.tools import grading_views as views
 from coreto.page.web.access_keys import Keys
 from coreto.page.web.bundle import bundle
-from coreto.page.web.request_filter import Handler, RequestFilter
+from coreto.page.web.request_filter import PARSER_OPTIONS, Handler, RequestFilter
 from coreto.page.web.routes import Answer, Content, Route, RouteCall, ServerPart, StatusError
 from coreto.texts import _
 from coreto.tools.check.classes.decisions import REMARK_MAX, DecisionResult, DecisionsError
@@ -139,7 +139,9 @@ def serve_grading(
         app.router.add_route(route.method, route.path, gate.handler_of(route))
 
     async def serve() -> None:
-        runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.5, keepalive_timeout=IDLE_SECONDS)
+        runner = web.AppRunner(
+            app, access_log=None, shutdown_timeout=0.5, keepalive_timeout=IDLE_SECONDS, **PARSER_OPTIONS
+        )
         await runner.setup()
         try:
             listener = listen(LOOPBACK, 0)

@@ -12,8 +12,10 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import re
 from collections.abc import Awaitable, Callable, Collection
+from typing import Any
 
 import msgspec
 from aiohttp import web
@@ -26,6 +28,12 @@ from coreto.texts import _
 
 BODY_SECONDS = 10.0
 """Maximum time for a request body to arrive."""
+PARSER_OPTIONS: dict[str, Any] = {
+    # A browser sends the cookies of every program on 127.0.0.1 to all its ports, and aiohttp allows only 8 kB.
+    "max_field_size": 64 * 1024,
+    # aiohttp would print a traceback at the prompt for a malformed request. `guard` reports our own errors.
+    "logger": logging.Logger("coreto.http", logging.CRITICAL),
+}
 LOOPBACK_NAMES = frozenset({LOOPBACK, "localhost", "[::1]"})
 HEADERS = {
     "Content-Security-Policy": (

@@ -247,6 +247,8 @@ class PageServer:
     async def _run_http_server(self) -> None:
         from aiohttp import web
 
+        from coreto.page.web.request_filter import PARSER_OPTIONS
+
         # With cancellation, the stream of a closed tab ends immediately, and takes no more of the tab's messages.
         runner = web.AppRunner(
             self._application(),
@@ -254,6 +256,7 @@ class PageServer:
             shutdown_timeout=0.5,
             keepalive_timeout=IDLE_SECONDS,
             handler_cancellation=True,
+            **PARSER_OPTIONS,
         )
         await runner.setup()
         assert runner.server is not None
