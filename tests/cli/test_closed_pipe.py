@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -9,16 +10,19 @@ from coreto.cli.statuses import INTERRUPTED
 from tests.support.program import COMMAND, END_SECONDS, environment
 
 pytestmark = pytest.mark.processes
+JOURNAL = Path(__file__).parents[2] / "docs/pictures/kill-3.jsonl"
 
 
-@pytest.mark.parametrize("words", ["guide lab", "scenario list --json"])
+@pytest.mark.parametrize(
+    "words", ["guide lab", "scenario list --json", "export lines JOURNAL", "diagram JOURNAL", "plot JOURNAL"]
+)
 @pytest.mark.parametrize("unbuffered", ["", "1"])
 def test_command_exits_quietly_if_its_output_pipe_is_closed(words, unbuffered):
     reading, writing = os.pipe()
     os.close(reading)
     with os.fdopen(writing, "wb") as pipe:
         done = subprocess.run(
-            [*COMMAND, *words.split()],
+            [*COMMAND, *(JOURNAL if word == "JOURNAL" else word for word in words.split())],
             input=b"",
             stdout=pipe,
             stderr=subprocess.PIPE,

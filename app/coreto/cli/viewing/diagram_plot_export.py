@@ -68,6 +68,8 @@ def run_pictures(options: argparse.Namespace) -> int:
     except (MomentError, UnreadableError) as error:
         raise CommandError(str(error), USAGE) from None
     except OSError as error:
+        if error.filename is None:  # a closed pipe or a full disk, which `main` handles for every command
+            raise
         reason = error.strerror or error
         message = _(
             "The file {file} cannot be written ({error}): choose another name.", file=error.filename, error=reason
