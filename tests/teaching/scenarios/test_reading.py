@@ -177,3 +177,9 @@ def test_every_rule_has_a_description():
 
 def test_scenario_that_is_read_twice_gives_equal_values():
     assert msgspec.structs.replace(read("split-brain", RUNNER)) == read("split-brain", RUNNER)
+
+
+def test_command_without_its_slash_is_checked_like_one_with_it():
+    assert RUNNER.check("kill s1", ["s1"]) == ""
+    for line in ("kill s9", "kil s1", "quit"):
+        assert RUNNER.check(line, ["s1"]) == RUNNER.check(f"/{line}", ["s1"]) != ""
