@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from coreto import assert_passes
+from tests.exercises.clocks import LOGGING_CONF, RIGHT, START
 from tests.exercises.layouts import write
-from tests.exercises.test_fair_verdicts import LOGGING_CONF, RIGHT, START
 from tests.support.exercises import edited
 from tests.support.program import environment
 

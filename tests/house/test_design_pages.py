@@ -5,14 +5,13 @@ A citation is `replication.md §7`, `protocol.md §4, 3` (point 3 of section 4),
 
 import configparser
 import re
-import subprocess
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
 import pytest
 
-from tests.support.tools import require
+from tests.support.project_files import project_files
 
 pytestmark = pytest.mark.processes
 
@@ -53,10 +52,7 @@ FOLDERS = ("app/", "docs/", "scripts/", "tests/", "build/")
 @cache
 def tracked() -> tuple[Path, ...]:
     """Every file of the repository."""
-    listed = subprocess.run(
-        [require("git"), "ls-files", "-z"], cwd=ROOT, capture_output=True, text=True, check=True
-    ).stdout
-    return tuple(path for name in listed.split("\0") if name and (path := ROOT / name).is_file())
+    return tuple(project_files())
 
 
 @cache

@@ -11,6 +11,7 @@ import pytest
 import archive
 from tests.support.own_network import machine_network
 from tests.support.program import environment
+from tests.support.project_files import project_files
 
 ROOT = Path(__file__).parents[2]
 BUILD_SECONDS = 900
@@ -30,12 +31,10 @@ def pip_wheel(source: Path, target: Path) -> Path:
 def tree(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A copy of all files that git would include, like a new clone."""
     copy = tmp_path_factory.mktemp("tree") / "coreto"
-    command = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "-z"]
-    listed = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
-    for name in filter(None, listed.split("\0")):
-        if (ROOT / name).is_file():
-            (copy / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / name, copy / name)
+    for file in project_files("--cached", "--others", "--exclude-standard"):
+        target = copy / file.relative_to(ROOT)
+        target.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(file, target)
     return copy
 
 
