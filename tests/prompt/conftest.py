@@ -61,6 +61,8 @@ class Mark:
 class FakeChat:
     """Stores what it is told and delivers it to its one subscriber, as the cluster does."""
 
+    may_need_json = False
+
     people: list[str] = field(default_factory=list)
     rooms: dict[str, list[Message]] = field(default_factory=dict)
     creators: dict[str, str] = field(default_factory=dict)

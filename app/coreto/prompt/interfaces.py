@@ -194,6 +194,8 @@ class ChatConnection(ConversationStore, Protocol):
     address: str
     codes: Codes
     """The codes (passwords) of the protected names that this connection knows."""
+    may_need_json: bool
+    """Whether the broker is reachable, but no server has ever answered our MessagePack."""
 
     def ask(self, service: str, **data: object) -> Mapping[str, Any]:
         """Send any request, and return the data of the reply."""

@@ -137,11 +137,16 @@ def write(shape: Shape, service: str, data: dict[str, Any], clock: int, time: fl
 
 
 def write_request(
-    service: str, data: dict[str, Any], clock: int, time: float, timestamp: TimestampKind = "float"
+    service: str,
+    data: dict[str, Any],
+    clock: int,
+    time: float,
+    timestamp: TimestampKind = "float",
+    encoding: Encoding = "msgpack",
 ) -> bytes:
     """Encode a request from one of Coreto's clients or servers."""
     stamps = {"timestamp": write_timestamp(time, timestamp), "clock": clock}
-    return encode({"service": service, "data": {**data, **stamps}}, "msgpack")
+    return encode({"service": service, "data": {**data, **stamps}}, encoding)
 
 
 def read_reply(raw: bytes) -> tuple[str, dict[str, Any]]:

@@ -81,7 +81,7 @@ def test_only_an_unknown_command_that_starts_a_hold_waits_for_earlier_messages(l
 
 def test_failed_join_says_that_the_chat_closed_and_keeps_showing_its_messages(ana, chat):
     enter(ana, "/join grupo", "/join geral")
-    with pytest.raises(RefusedError, match=r"^There is no user .* No chat is open now\. To go back, type /join geral"):
+    with pytest.raises(RefusedError, match=r"^There is no user .*\nNo chat is open now\. To go back, type /join geral"):
         execute(ana, "/join @nobody")
     ana.view = DisplayOptions(all=False)
     chat.publish("bia", "geral", "pergunta")

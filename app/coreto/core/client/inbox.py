@@ -42,6 +42,8 @@ PROXY_RECONNECT_SECONDS = 2.0
 we do."""
 LATEST = -1
 """Value of `Fetch.after` that requests the latest message."""
+NO_HISTORY = -2
+"""Value of `after` in `Inbox.follow` for external servers: never fetch, and deliver each publication as it arrives."""
 
 
 class Fetch(msgspec.Struct, frozen=True):
@@ -148,7 +150,8 @@ class Inbox:
             return  # a SUB socket also receives topics that only begin like ours
         topic.last_activity_at = now
         # Deliver a message without a number at once. For any other, and for the change of a channel, fetch.
-        if publication.seq == 0 and not publication.change:  # from another author's server, which has no history
+        is_external = publication.seq == 0 or topic.last_seq == NO_HISTORY
+        if is_external and not publication.change:
             self._deliveries.append(publication)
         elif publication.index > topic.complete_index:
             topic.announced_index = max(topic.announced_index, publication.index)
@@ -332,6 +335,8 @@ class Inbox:
 
     def _fetch_due_at(self, topic: Topic) -> float:
         """Return the time of the next fetch, by the three cases at the top of this file."""
+        if topic.last_seq == NO_HISTORY:
+            return float("inf")
         if topic.is_behind:
             return topic.next_fetch_at
         if topic.last_activity_at < self._polls_until:
@@ -345,6 +350,8 @@ class Inbox:
             self._fetch(topic, now)
 
     def _fetch(self, topic: Topic, now: float) -> None:
+        if topic.last_seq == NO_HISTORY:
+            return
         topic.fetched_at = now
         topic.last_activity_at = now
         topic.next_fetch_at = now + FETCH_TIMEOUT
