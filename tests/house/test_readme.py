@@ -12,6 +12,7 @@ ROOT = Path(__file__).parents[2]
 SAME_COMMANDS = (
     "ten-minutes",
     "course",
+    "first-server",
     "page",
     "puzzles",
     "report",

@@ -45,8 +45,11 @@ def test_report_of_a_broken_rule_contains_an_explanation_and_the_command_to_retr
     assert "must be at least" in lines[1]
     assert lines[2].startswith("      Assignment 2025, part 4: ")
     assert "      Retry: coreto check client --only C6 --seed 7 -- node client.js {user}" in lines
-    assert "      See:   coreto open check-7.jsonl" in lines
-    assert lines[-2:] == ["15 ok, 1 wrong (C6). 11 s.", "Limits during the check: 512 MiB."]
+    assert lines[-3:] == [
+        "15 ok, 1 wrong (C6). 11 s.",
+        "Limits during the check: 512 MiB.",
+        "See: coreto open check-7.jsonl",
+    ]
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
@@ -60,7 +63,7 @@ def test_report_fits_a_terminal_and_keeps_its_command_in_one_line(report, langua
 
 def test_hex_dump_in_a_report_shows_each_character_below_its_byte(report):
     lines = list(report_lines(report))
-    place = next(number for number, line in enumerate(lines) if "<- here" in line)
+    place = next(number for number, line in enumerate(lines, 1) if "<- here" in line)
     assert "a5 63 6c 6f 63 6b" in lines[place]
     assert lines[place + 1].split() == list("clock")
     assert lines[place + 1].index("c") == lines[place].index("63 6c")

@@ -12,7 +12,7 @@ def test_server_that_saves_only_at_its_exit_is_not_blamed_for_lost_messages(tmp_
             (tmp_path / "messages").write_text("caju", "utf-8")
 
     caller = Mock(program=SimpleNamespace(root=tmp_path, screen=""))
-    group = Mock(callers={1: caller}, stop=stop, copies=SimpleNamespace(network=None))
+    group = Mock(callers={1: caller}, stop=stop, user="ana", channel="geral", copies=SimpleNamespace(network=None))
     group.publish.return_value = "caju"
     group.has_in_history.return_value = False
     recorder = Mock(wait=lambda _seconds, is_done: is_done(None), scaled_timeout=lambda seconds: seconds)

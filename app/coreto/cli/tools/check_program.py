@@ -12,6 +12,7 @@ import os
 import shlex
 import sys
 from collections.abc import Callable, Iterator
+from itertools import pairwise
 from pathlib import Path
 
 import msgspec
@@ -57,7 +58,23 @@ def run_one(options: argparse.Namespace) -> int:
         write_lines(sys.stdout, [as_json(report_data(report))])
     else:
         show_lines(report_lines(report, journal, is_narrow=sys.stdout.isatty()))
+        if options.part is None:
+            show_lines(_part_hint(report, job.edition))
     return exit_status([report])
+
+
+def _part_hint(report: CheckReport, edition: Edition) -> Iterator[str]:
+    """Suggest `--part` if all failures are in later parts of the assignment, which may not be due yet."""
+    failed_titles = {verdict.part for verdict in report.verdicts if verdict.result == "wrong"}
+    for earlier, part in pairwise([0, *sorted(edition.parts)]):
+        if edition.title(part) in failed_titles:
+            if earlier:
+                yield _(
+                    "The first failure belongs to part {part}. If you haven't got that far, add --part {earlier}.",
+                    part=part,
+                    earlier=earlier,
+                )
+            return
 
 
 def run_pairs(options: argparse.Namespace) -> int:

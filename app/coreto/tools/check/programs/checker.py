@@ -201,6 +201,22 @@ def _answer_any_port(resources: CheckResources, role: ServiceRole, target: Calla
     network.watchers.append(on_packet)
 
 
+def _record_ports(resources: CheckResources, offsets: Mapping[str, int]) -> None:
+    """Record where the checker listens and where the program tries to connect, for `rules.advice`."""
+    recorder = resources.recorder
+    recorder.record_action("listening", **{role: str(resources.base_port + offset) for role, offset in offsets.items()})
+    seen_ports: set[int] = set()
+
+    def on_packet(packet: TcpSegment) -> None:
+        is_new = packet.is_opening and packet.port not in seen_ports and len(seen_ports) < OTHER_PORTS_MAX
+        if is_new and packet.port < ports.RANDOM_BASE_MIN:  # the checker's own connections go to random ports
+            seen_ports.add(packet.port)
+            recorder.record_action("connecting", port=str(packet.port))
+
+    if resources.network is not None:
+        resources.network.watchers.append(on_packet)
+
+
 # Clients.
 
 _CLIENT_PORTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE}
@@ -220,6 +236,7 @@ def _check_client(resources: CheckResources, make_operator: MakeOperator) -> Non
         PublicationTap(resources.context, resources.binds(ports.XPUB), xpub, resources.recorder, interference),
     )
     _answer_any_port(resources, "broker", lambda _source: resources.base_port + ports.BROKER)
+    _record_ports(resources, {"broker": ports.BROKER, "proxy": ports.XPUB})
     _run_client_steps(resources, RealCluster(str(info["broker"]), xsub), interference, make_operator)
 
 
@@ -324,6 +341,7 @@ def _check_server(resources: CheckResources, _make_operator: MakeOperator) -> No
     copies = _server_copies(
         resources, job.program, count, broker.ports, _copy_hooks(resources, job.program, broker, _SERVER_PORTS)
     )
+    _record_ports(resources, {role: _SERVER_PORTS[role] for role in ("broker", "proxy", "reference")})
     group = ServerGroup(resources.context, copies, broker, reference, recorder, job.seed)
     take_steps(job, ServerSteps(group, recorder, job).steps(), recorder)
 
@@ -382,7 +400,10 @@ def _check_reference(resources: CheckResources, _make_operator: MakeOperator) ->
         if exit_reason := program.exit_reason():
             raise StuckError(_("The program exited: {reason}", reason=exit_reason))
         if not (open_ports := ports_of(program)):
-            raise StuckError(_("The program is not listening on port {ports}.", ports=", ".join(map(str, usual_ports))))
+            port = resources.base_port + ports.REFERENCE
+            raise StuckError(
+                _("The program is not listening. Bind its REP socket to port {port}; don't connect it.", port=port)
+            )
         sender.socket.close()
         sender.socket = resources.context.socket(zmq.DEALER)
         sender.socket.connect(f"tcp://{LOOPBACK}:{open_ports[0]}")

@@ -15,6 +15,7 @@ from coreto.tools.check.program_record import CheckerAction, ProgramRecord
 from coreto.tools.check.programs.program import Program, last_error
 from coreto.tools.check.programs.recorder import CheckRecorder
 from coreto.tools.check.programs.typed_answers import Goal, Typist, open_question
+from coreto.tools.check.rules.advice import has_tried, tried_ports, with_tried_ports
 from coreto.tools.check.rules.screen_rules import COMPLAINT, is_raw, is_shown
 
 QUIET_SECONDS = 0.15
@@ -125,12 +126,19 @@ class TypingOperator:
         screen = self._program.screen
         if exit_reason := self._program.exit_reason():
             return _("The program exited: {reason}", reason=exit_reason)
+        record = self._recorder.snapshot()
+        has_sent = bool(record.messages("broker", sent=True))
         if question := open_question(screen):
-            return _(
+            preface = "" if has_sent else _("No 'login' request arrived.") + " "
+            return preface + _(
                 "The program asked a question that Coreto cannot answer ({question}). Answer it yourself with "
                 "--by-hand, or add the question and its answer to 'type' in check.toml.",
                 question=question,
             )
+        if not has_sent and not has_tried(record, "broker"):
+            self._recorder.record_action("unconnected")
+            if tried_ports(record):
+                return with_tried_ports(_("No request from the client reached the broker."), record)
         if not screen.strip():
             return _("The program sent no messages and no requests.")
         return _(

@@ -35,7 +35,9 @@ ROWS = 50
 COLUMNS = 200
 """Size of the terminal."""
 
-_ERROR = re.compile(r"(Exception in thread \S+ |Uncaught )?[\w.]*(Error|Exception|panic)\b.*:|.*\berror( \w+)?: ")
+_ERROR = re.compile(
+    r"(Exception in thread \S+ |Uncaught |\[)?[\w.]*(Error|Exception|panic|ExtraData)\b.*:|.*\berror( \w+)?: "
+)
 """Matches a line that names an error. That need not be the last line: Node.js, Java and Go print others after it."""
 _ENVIRONMENT_ERROR = re.compile(
     r"Read-only file|EROFS|Permission denied|EACCES|No such file|ENOENT|No module named|Cannot find (module|package)|"
@@ -199,11 +201,14 @@ def is_environment_error(error: str) -> bool:
     return _ENVIRONMENT_ERROR.search(error) is not None
 
 
+def error_lines(screen: str) -> list[str]:
+    return [line for line in map(str.strip, screen.splitlines()) if _ERROR.match(line)]
+
+
 def last_error(screen: str) -> str:
     """Return the last line that names an error, or the last line of all if none does."""
     lines = [line.strip() for line in screen.splitlines() if line.strip()]
-    errors = [line for line in lines if _ERROR.match(line)]
-    return (errors or lines or [""])[-1]
+    return (error_lines(screen) or lines or [""])[-1]
 
 
 def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[bytes], BinaryIO, BinaryIO]:

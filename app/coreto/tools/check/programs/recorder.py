@@ -38,9 +38,9 @@ ENTRIES_MAX = 50_000
 """Maximum entries of a record."""
 WAIT_MIN = 4.0
 """However small `--patience` is, a wait is not shortened below this many seconds."""
-LASTING_ACTIONS = ("started", "copy")
-"""The actions that `drop_step` keeps. They say that a client or a copy was started, which stays true if the step is
-repeated."""
+LASTING_ACTIONS = ("started", "copy", "connecting")
+"""The actions that `drop_step` keeps. They say that a program was started or tried to connect, which stays true if the
+step is repeated."""
 
 
 class _StepStart(NamedTuple):

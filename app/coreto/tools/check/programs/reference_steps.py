@@ -48,6 +48,7 @@ class ReferenceSteps:
             if reference.ask("rank", user=name) is not None:
                 self._recorder.record_action("ranked", reference.sender.last_exchange, name=name)
         reference.ask("heartbeat", user=FIRST_SERVER)
+        reference.sender.clock = 0  # like a new server's; the reference's clock must not go back
         reference.ask("list")
 
     def _interrupt_heartbeats(self) -> None:

@@ -5,7 +5,7 @@ computer needs the opposite, because it expects its peers at 127.0.0.1. The firs
 only tries to connect to its own loopback, it is restarted and all copies share the checker's host.
 
 Most servers connect to the broker. Some listen on the broker's port themselves. The checker then *dials* them: it
-connects its stand-in broker to that port.
+connects its stand-in broker to that port, and records the action "dialled" for the report.
 """
 
 from __future__ import annotations
@@ -14,9 +14,11 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from coreto.texts import _
+from coreto.tools.check.program_record import ProgramRecord
 from coreto.tools.check.programs.network import CheckNetwork, listening_ports, refused_connections
 from coreto.tools.check.programs.program import Program, last_error
 from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
+from coreto.tools.check.rules.advice import tried_ports, with_tried_ports
 
 START_SECONDS = 60.0
 """Maximum wait until a copy is connected to the broker. Maven and Gradle compile before they run."""
@@ -25,7 +27,10 @@ DISCONNECT_SECONDS = 10.0
 OWN_PORT_SECONDS = 4.0
 """A server that listens on a broker port and hasn't connected to the broker by this time is serving clients
 directly."""
-BROKER_PORTS = (5555, 5556)
+CLIENT_PORT_SECONDS = 10.0
+"""Maximum wait for a copy whose only attempt to reach the broker went to the port for clients."""
+CLIENT_PORT = 5555
+BROKER_PORTS = (CLIENT_PORT, 5556)
 REFUSED_CONNECTIONS_MIN = 2
 """ZeroMQ keeps retrying, so a copy that expects its peers at 127.0.0.1 is refused more than once."""
 
@@ -72,16 +77,23 @@ class ServerCopies:
         # After a restart, don't mistake the killed process's connection for the new one's.
         recorder.wait(DISCONNECT_SECONDS, lambda _record: not is_connected(number))
         program = self._hooks.launch(number, 1 if self.share_files else number)
-        dial_deadline = None
+        dial_deadline = wrong_port_deadline = None
 
-        def is_settled(_record: object) -> bool:
+        def is_settled(record: ProgramRecord) -> bool:
             """Return whether the copy has connected, has exited, or needs a shared host. If it has been listening on a
             broker port for `OWN_PORT_SECONDS`, also connect the broker to it."""
-            nonlocal dial_deadline
+            nonlocal dial_deadline, wrong_port_deadline
+            if str(CLIENT_PORT) in tried_ports(record) and not record.actions("copy"):
+                wrong_port_deadline = wrong_port_deadline or recorder.deadline(
+                    recorder.extended_timeout(CLIENT_PORT_SECONDS)
+                )
+                if wrong_port_deadline.is_over:
+                    return True
             if (address := self._listening_address(number, program)) and number not in self._dialled:
                 dial_deadline = dial_deadline or recorder.deadline(OWN_PORT_SECONDS)
                 if dial_deadline.is_over:
                     self._dialled.add(number)
+                    recorder.record_action("dialled", port=address.rpartition(":")[2])
                     self._hooks.connect(number, address)
             return is_connected(number) or not program.is_alive or self._wants_loopback(program)
 
@@ -96,6 +108,11 @@ class ServerCopies:
             raise StuckError(_("The program exited: {reason}", reason=exit_reason))
         last_line = last_error(program.screen)[:200] or _("it printed nothing")
         program.kill()
+        record = recorder.snapshot()
+        if not record.actions("copy"):  # once a copy has connected, the addresses in the code are right
+            recorder.record_action("unconnected")
+            if tried_ports(record):
+                raise StuckError(with_tried_ports(_("The server did not connect to the broker."), record))
         raise StuckError(
             _(
                 "Copy {number} of the server did not connect to the broker. If it is slow to start, use "

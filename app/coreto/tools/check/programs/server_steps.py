@@ -6,7 +6,8 @@ The rules in `rules/server_rules.py` and `rules/group_rules.py` judge the action
     published                    messages were accepted; their `tokens` should appear on `topic`
     impossible                   the reply to a request that should be refused
     listened                     the checker has waited for heartbeats
-    restarted                    all copies were stopped and started; `lost` is the kind of data that is gone, if any
+    restarted                    all copies were stopped and started; `lost` is the kind of data that is gone, if any,
+                                 and `saved` lists the kinds that were in the files
     reserved name, huge clock    a channel `servers` was accepted; the reply that followed a clock value of 2^62
     working, asked everything,   these only say that a step was completed: `_begin`, `_ask_the_impossible` and
     poisoned                     `_send_harmful_requests`
@@ -83,6 +84,7 @@ class ServerSteps:
         for caller in group.callers.values():
             caller.sender.style = first.sender.style
         for service, name in (("users", group.user), ("channels", group.channel)):
+            first.sender.clock = 0  # like a new client's; the server's clock must not go back
             if first.ask(service) is not None:
                 self._recorder.record_action("listed", first.sender.last_exchange, service=service, name=name)
         self._recorder.record_action("working")
@@ -165,7 +167,12 @@ class ServerSteps:
         # Some servers save only on graceful shutdown, so give that chance to any that haven't saved yet.
         for number in group.callers:
             group.stop(number, gently=not was_saved)
-        has_grown = file_sizes(root) != sizes
+        new_sizes = file_sizes(root)
+        words = {"users": group.user, "channels": group.channel, "messages": token}
+        saved = ",".join(kind for kind, word in words.items() if word and is_on_disk(root, word))
+        # If we can read the names in its files, a server that rewrites them at the same size has stored nothing new.
+        is_resized = [size for size, _time in new_sizes.values()] != [size for size, _time in sizes.values()]
+        has_grown = is_resized if saved else new_sizes != sizes
         group.restart_exited()
         lost_kind = self._first_incomplete_list()
         deadline = recorder.deadline(recorder.scaled_timeout(SAVE_SECONDS) / 2)
@@ -181,7 +188,13 @@ class ServerSteps:
             group
         )
         recorder.record_action(
-            "restarted", evidence, lost=lost_kind, user=group.user, channel=group.channel, doubt=last_error(doubt)
+            "restarted",
+            evidence,
+            lost=lost_kind,
+            saved=saved,
+            user=group.user,
+            channel=group.channel,
+            doubt=last_error(doubt),
         )
 
     def _first_incomplete_list(self) -> str:

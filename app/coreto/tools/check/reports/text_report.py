@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 
 import msgpack
@@ -22,7 +23,7 @@ EXPLAINED_RESULTS = ("wrong", "fragile", "differs")
 INDENT = "      "
 HEADLINE_COLUMNS = 70
 """Width of a headline in columns."""
-BYTES_SHOWN = 24
+BYTES_SHOWN = 22
 BUSY_SHARE = 0.1
 """The computer counts as busy if programs waited for a CPU during more than this share of the check."""
 PROPOSAL = N_("Verdicts and points are only a proposal: the checker can be wrong, and the teacher decides the grade.")
@@ -50,13 +51,17 @@ def report_lines(report: Report, journal: str = "", *, is_narrow: bool = False) 
     for result in EXPLAINED_RESULTS:
         for verdict in report.verdicts:
             if verdict.result == result:
-                yield from verdict_lines(verdict, report, journal, is_narrow=is_narrow)
+                yield from verdict_lines(
+                    verdict, report, journal if isinstance(report, SystemReport) else "", is_narrow=is_narrow
+                )
                 yield ""
     yield from _open_lines(report, is_narrow=is_narrow)
     yield from _system_lines(report) if isinstance(report, SystemReport) else _dialect_lines(report)
     yield summary(report)
     if isinstance(report, CheckReport):
         yield from _conditions(report)
+        if journal:
+            yield from _labelled([(_("See:"), f"coreto open {journal}")])
 
 
 def summary(report: Report) -> str:
@@ -88,6 +93,10 @@ def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "", *, is_
     yield from (
         f"{INDENT}{line}" for line in (decision_sentence(verdict), verdict.remark, verdict.cause, demand) if line
     )
+    if isinstance(report, CheckReport) and verdict.result == "fragile":  # the program is correct, so be brief
+        if verdict.fix:
+            yield INDENT + " ".join([_("Fix:"), verdict.fix])
+        return
     for lines in (list(evidence_lines(verdict)), _labelled(hints_for(verdict, report, journal))):
         if lines:
             yield ""
@@ -116,8 +125,10 @@ def hints_for(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tu
     """Return the hints for a verdict, each as a label and a text: the tap's findings, the fix, and the commands that
     repeat the check and show its messages."""
     hints = [(_("Tap:"), finding) for finding in verdict.findings]
+    if isinstance(report, CheckReport) and verdict.fix and verdict.result != "ok":
+        hints.append((_("Fix:"), verdict.fix))
     if verdict.result in EXPLAINED_RESULTS:
-        if advice := EVERY_RULE[verdict.rule].advice:
+        if isinstance(report, SystemReport) and (advice := EVERY_RULE[verdict.rule].advice):
             hints.append((_("Fix:"), verdict.fix or _(advice)))
         if isinstance(report, CheckReport):
             hints.append((_("Retry:"), retry_command(report, verdict.rule)))
@@ -127,8 +138,8 @@ def hints_for(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tu
 
 
 def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
-    """Yield a verdict's evidence: messages and other supporting lines. Program checks always include the raw message
-    bytes; system checks include them only for format rules."""
+    """Yield a verdict's evidence: messages and other supporting lines. Program checks include the raw bytes of a
+    binary message; system checks include them only for format rules."""
     if verdict.messages and isinstance(verdict.messages[0], ProgramMessage):
         yield from _field_lines(verdict)
     for message in verdict.messages:
@@ -167,7 +178,9 @@ def _open_lines(report: Report, *, is_narrow: bool) -> Iterator[str]:
         verdicts_by_cause: dict[str, list[AnyVerdict]] = {}
         for verdict in report.verdicts:
             if verdict.result == result:
-                verdicts_by_cause.setdefault(verdict.cause, []).append(verdict)
+                is_folded = isinstance(report, CheckReport) and result == "not reached" and report.count(result) > 1
+                cause = _("These rules depend on one that did not pass.") if is_folded else verdict.cause
+                verdicts_by_cause.setdefault(cause, []).append(verdict)
         for cause, verdicts in verdicts_by_cause.items():
             if len(verdicts) == 1:
                 yield from verdict_lines(verdicts[0], report, is_narrow=is_narrow)
@@ -213,21 +226,21 @@ def retry_command(report: CheckReport, rule: str) -> str:
 
 
 def _field_lines(verdict: ProgramVerdict) -> Iterator[str]:
-    """Yield the messages that led to a verdict, each with the bytes and the value of the field in question:
+    """Yield the messages that led to a verdict, each with the field in question, and the last one's bytes:
 
-    got   reply to login  … a5 63 6c 6f 63 6b 07   "clock": 7
-    sent  users           … a5 63 6c 6f 63 6b 02   "clock": 2   <- here
-                               c  l  o  c  k
+    got   reply to login  "clock": 7
+    sent  users           "clock": 2   <- here
+    … a5 63 6c 6f 63 6b 02
+         c  l  o  c  k
     """
     rows = [(_direction(message), _label(message), *_field_forms(message, verdict.key)) for message in verdict.messages]
-    direction_width, label_width, octets_width = (max(len(row[column]) for row in rows) for column in range(3))
+    direction_width, label_width = (max(len(row[column]) for row in rows) for column in range(2))
     for index, (direction, label, octets, letters, meaning) in enumerate(rows):
         is_last = index == len(rows) - 1
         sign = "   <- " + _("here") if is_last and verdict.key else ""
-        columns = f"{direction:<{direction_width}}  {label:<{label_width}}  {octets:<{octets_width}}"
-        yield f"{columns}   {meaning}{sign}".rstrip()
-        if is_last and letters.strip():
-            yield f"{'':<{direction_width}}  {'':<{label_width}}  {letters}"
+        yield f"{direction:<{direction_width}}  {label:<{label_width}}  {meaning}{sign}".rstrip()
+        if is_last:
+            yield from filter(str.strip, (octets, letters))
 
 
 def _direction(message: ProgramMessage) -> str:
@@ -245,13 +258,16 @@ def _label(message: ProgramMessage) -> str:
 
 
 def _field_forms(message: ProgramMessage, key: str) -> tuple[str, str, str]:
-    """Return a field in three forms: its bytes in hexadecimal, their printable characters, and the decoded value."""
+    """Return a field in three forms: its bytes in hexadecimal, their printable characters, and the decoded value.
+    The bytes are left out for a map in JSON, and for one that lacks the field."""
     raw = message.frames[-1] if message.frames else b""
     content = body_of(message)
     value = content.data.get(key, content.fields.get(key))
     meaning = f'"{key}": {printable(value, 60)}' if key and value is not None else _whole_content(message)
     name = msgpack.packb(key) if key else b""
-    offset = raw.find(name) if name and content.encoding == "msgpack" else -1
+    offset = raw.rfind(name) if name and content.encoding == "msgpack" else -1
+    if offset < 0 and content.fields:
+        return "", "", meaning
     if offset < 0:
         piece = raw[:BYTES_SHOWN]
     else:
@@ -277,10 +293,18 @@ def _value_length(raw: bytes) -> int:
 
 def _whole_content(message: ProgramMessage) -> str:
     content = body_of(message)
-    return printable(content.fields, 100) if content.fields else ""
+    if content.encoding == "json" and content.fields:
+        return printable(json.dumps(content.fields, ensure_ascii=False), 200)
+    return printable(content.fields, 200) if content.fields else ""
 
 
 def _conditions(report: CheckReport) -> Iterator[str]:
+    for action in report.record.actions("dialled")[:1]:
+        yield _(
+            "The server binds port {port}, so Coreto connected to it directly. To work behind a broker, it must "
+            "connect to port 5556 instead.",
+            **action.details,
+        )
     if report.restrictions:
         yield _("Limits during the check: {limits}.", limits=", ".join(report.restrictions))
     if report.stalled_seconds > BUSY_SHARE * report.seconds:

@@ -24,6 +24,14 @@ from coreto.tools.check.program_record import (
     meaning_of,
     number_at,
 )
+from coreto.tools.check.rules.advice import (
+    USE_ENCODER,
+    USE_ENVELOPE,
+    USE_MESSAGEPACK,
+    connection_advice,
+    has_tried,
+    with_tried_ports,
+)
 from coreto.tools.check.rules.judging import NotApplicableError, NotSeenError, Violation
 from coreto.tools.check.rules.rule import Rule
 from coreto.tools.check.rules.screen_rules import C10, C11, C12, C13, C14, C15, COMPLAINT
@@ -51,13 +59,19 @@ def _is_one_map(record: ProgramRecord) -> Iterator[Violation]:
     for message in _requests(record):
         content = body_of(message)
         if len(message.frames) != 1:
-            yield Violation(_("A request had {count} frames instead of one.", count=len(message.frames)), (message,))
+            sentence = _("A request had {count} frames instead of one.", count=len(message.frames))
+            yield Violation(sentence, (message,), fix=_(C1.advice))
         elif not content.encoding:
-            yield Violation(_("A request was neither MessagePack nor JSON."), (message,))
+            yield Violation(_("A request was neither MessagePack nor JSON."), (message,), fix=_(USE_ENCODER))
         elif "service" not in content.fields or not isinstance(content.fields.get("data", {}), dict):
-            yield Violation(_("A request was not a map with 'service' and 'data'."), (message,))
+            yield Violation(
+                _("A request was not a map with 'service' and 'data'."),
+                (message,),
+                fix=_(USE_ENVELOPE if content.fields else USE_ENCODER),
+            )
         elif content.encoding == "json":
-            yield Violation(_("A request was in JSON, not in MessagePack."), (message,), demand="format", blocks=False)
+            sentence = _("A request was in JSON, not in MessagePack.")
+            yield Violation(sentence, (message,), demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
 
 
 C1 = Rule(
@@ -86,7 +100,9 @@ def _names_fields(record: ProgramRecord) -> Iterator[Violation]:
                 right=intended_service,
                 service=printable(service),
             )
-            yield Violation(sentence, (message,), "service")
+            yield Violation(
+                sentence, (message,), "service", fix=_("set 'service' to '{right}'", right=intended_service)
+            )
         elif service not in READERS:
             sentence = _(
                 "The assignment defines no '{service}' service, so other groups' servers won't recognise it.",
@@ -108,7 +124,9 @@ def _field_problems(message: ProgramMessage) -> Iterator[Violation]:
                 field=field,
                 there=sent_fields,
             )
-            yield Violation(sentence, (message,), "data")
+            yield Violation(
+                sentence, (message,), "data", fix=_("put '{field}' in the 'data' of this request", field=field)
+            )
         elif not isinstance(data[field], str):
             sentence = _(
                 "The field '{field}' of '{service}' must be text, but it is {kind}.",
@@ -116,7 +134,7 @@ def _field_problems(message: ProgramMessage) -> Iterator[Violation]:
                 service=service,
                 kind=type(data[field]).__name__,
             )
-            yield Violation(sentence, (message,), field)
+            yield Violation(sentence, (message,), field, fix=_("send '{field}' as a string", field=field))
 
 
 C2 = Rule(
@@ -143,7 +161,8 @@ def _has_timestamp_and_clock(record: ProgramRecord) -> Iterator[Violation]:
                     "The '{service}' request is missing '{field}' in 'data'.", service=content.service, field=field
                 )
                 has_clock = any(number_at(body_of(other)) is not None for other in _requests(record))
-                yield Violation(sentence, (message,), "data", demand=demand, blocks=not has_clock)
+                fix = _("put '{field}' in the 'data' of this request", field=field)
+                yield Violation(sentence, (message,), "data", demand=demand, blocks=not has_clock, fix=fix)
 
 
 C3 = Rule(
@@ -168,7 +187,7 @@ def _has_whole_clock(record: ProgramRecord) -> Iterator[Violation]:
             sentence = _(
                 "In a request, 'clock' was {value}.", value=repr(value) if isinstance(value, str) else printable(value)
             )
-            yield Violation(sentence, (message,), "clock")
+            yield Violation(sentence, (message,), "clock", fix=_("send 'clock' as a whole number, counting from 0"))
 
 
 C4 = Rule(
@@ -204,14 +223,15 @@ def _increments_clock(record: ProgramRecord) -> Iterator[Violation]:
                 "One request had the clock value {first}, and the next one had {second}.", first=first, second=second
             )
             is_repeated = before.withheld and before.frames == after.frames
-            yield Violation(sentence, (before, after), "clock", "differs" if is_repeated else None)
+            fix = _(C5.advice if second == first else _LAMPORT_ADVICE)
+            yield Violation(sentence, (before, after), "clock", "differs" if is_repeated else None, fix=fix)
     # Detect a client that copies the reply's timestamp without adding 1. Test only the first reply, which is known to
     # be far ahead of the client's clock. Later replies could match by chance, even if the client ignores them.
     for earlier, later in list(_next_on_connection(calls))[:1]:
         request_clock = number_at(body_of(later.request))
         if earlier.reply and request_clock is not None and request_clock == number_at(body_of(earlier.reply)):
             sentence = _("A reply had clock value {value}, and so did your next request.", value=request_clock)
-            yield Violation(sentence, (earlier.reply, later.request), "clock")
+            yield Violation(sentence, (earlier.reply, later.request), "clock", fix=_(C5.advice))
 
 
 def _is_in_order(before: RequestAndReply, after: RequestAndReply) -> bool:
@@ -256,7 +276,7 @@ def _follows_replies(record: ProgramRecord) -> Iterator[Violation]:
                 sent=request_clock,
                 least=reply_clock + 1,
             )
-            yield Violation(sentence, (before.reply, after.request), "clock")
+            yield Violation(sentence, (before.reply, after.request), "clock", fix=_(_LAMPORT_ADVICE))
     if not has_compared:
         raise NotSeenError
 
@@ -320,7 +340,8 @@ def _follows_publications(record: ProgramRecord) -> Iterator[Violation]:
                 sent=request_clock,
                 least=publication_clock + 1,
             )
-            yield Violation(sentence, (publications[0], later_requests[-1]), "clock")
+            fix = _("when a publication arrives, also set  clock = max(clock, received)")
+            yield Violation(sentence, (publications[0], later_requests[-1]), "clock", fix=fix)
         return
     raise NotSeenError
 
@@ -352,7 +373,7 @@ def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
             names.add(str(name))
         elif content.service in WRITES and not names:
             sentence = _("The client sent '{service}' before 'login'.", service=content.service)
-            yield Violation(sentence, (message,), "service")
+            yield Violation(sentence, (message,), "service", fix=_(C8.advice))
         # "None" stands for a login without `user`; the client's name is then unknown.
         elif content.service in WRITES and isinstance(name, str) and "None" not in names:
             if name.casefold() in {known_name.casefold() for known_name in (*names, *record.typed_lines(), "")}:
@@ -362,7 +383,7 @@ def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
                 names=_name_list(names),
                 writer=printable(name),
             )
-            yield Violation(sentence, (message,), key)
+            yield Violation(sentence, (message,), key, fix=_(C8.advice))
     if not names:
         raise NotSeenError
 
@@ -402,9 +423,11 @@ def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
             line = complaint.string[complaint.start() :].partition("\n")[0]
             raise NotSeenError(_("The client reported an error after logging in: {line}", line=printable(line, 100)))
         topic_list = ", ".join(map(repr, topics)) or _("nothing")
-        yield Violation(
-            _("You logged in as '{user}', but subscribed to: {there}.", user=printable(name), there=topic_list)
-        )
+        sentence = _("You logged in as '{user}', but subscribed to: {there}.", user=printable(name), there=topic_list)
+        if topics or has_tried(record, "proxy"):
+            yield Violation(sentence, fix=_("after logging in, subscribe your SUB socket to exactly the user's name"))
+        else:
+            yield Violation(with_tried_ports(sentence, record), fix=connection_advice(record, "proxy"))
     for action in record.actions("joined")[-1:]:
         other_topics = set(topics) - {name, "servers"}
         if (
@@ -412,10 +435,13 @@ def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
             and not is_covered(action.details["channel"], topics)
             and not COMPLAINT.search(action.details["printed"])
         ):
-            yield Violation(_("The client joined a channel, but did not subscribe to it."))
+            fix = _("subscribe your SUB socket to the channel's name")
+            yield Violation(_("The client joined a channel, but did not subscribe to it."), fix=fix)
     for action in record.actions("joins by creating"):
         sentence = _("The client uses 'channel' to join a channel, and gives up if the channel already exists.")
-        yield Violation(sentence, action.evidence, result="differs")
+        yield Violation(
+            sentence, action.evidence, result="differs", fix=_("subscribe your SUB socket to the channel's name")
+        )
 
 
 def _service(message: ProgramMessage) -> str:
@@ -466,15 +492,16 @@ def _sends_in_cycles(record: ProgramRecord) -> Iterator[Violation]:
         name = meaning_of(this_round[0]).data.get("channel")
         placeholders = {"channel": printable(name), "count": len(this_round)}
         if isinstance(name, str) and name not in existing_channels:
-            yield Violation(_("The bot wrote to '{channel}', which does not exist.", **placeholders), (this_round[0],))
+            sentence = _("The bot wrote to '{channel}', which does not exist.", **placeholders)
+            yield Violation(sentence, (this_round[0],), fix=_(C16.advice))
         if next_round and burst and len(this_round) % burst:
             sentence = _("The bot sent {count} messages to '{channel}' and then chose another channel.", **placeholders)
-            yield Violation(sentence, (this_round[-1], next_round[0]), "channel")
+            yield Violation(sentence, (this_round[-1], next_round[0]), "channel", fix=_(C16.advice))
         if isinstance(name, str) and burst and len(this_round) > ROUNDS_TO_ONE_MAX * burst:
             sentence = _(
                 "The bot sent {count} messages to '{channel}' and never chose another channel.", **placeholders
             )
-            yield Violation(sentence, (this_round[-1],), "channel")
+            yield Violation(sentence, (this_round[-1],), "channel", fix=_(C16.advice))
     if observation.details["ended"]:
         yield Violation(
             _("The bot must keep running forever. {reason}", reason=observation.details["ended"]), observation.evidence
@@ -507,7 +534,7 @@ def _reads_replies(record: ProgramRecord) -> Iterator[Violation]:
             "differently.",
             service=printable(_service(action.evidence[0])),
         )
-        yield Violation(sentence, action.evidence, "status", blocks=False)
+        yield Violation(sentence, action.evidence, "status", blocks=False, fix=_(C17.advice))
     for action in record.actions("exited on reply"):
         if not record.actions("joins by creating") and outcome_of(body_of(action.evidence[-1])) is not False:
             sentence = _(

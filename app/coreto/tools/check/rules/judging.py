@@ -23,6 +23,7 @@ from msgspec.structs import replace
 from coreto.texts import _
 from coreto.tools.check.editions import Edition
 from coreto.tools.check.program_record import ProgramMessage, ProgramRecord
+from coreto.tools.check.rules.advice import connection_advice, error_advice
 from coreto.tools.check.rules.rule import Result, Rule, Verdict, applicable_rules, parts_of
 
 
@@ -41,6 +42,10 @@ class Violation(msgspec.Struct, frozen=True):
     """The violated requirement; defaults to the rule's first."""
     blocks: bool = True
     """Whether the rules that need this one become "not reached". False if the checker has worked around the problem."""
+    due_with: str = ""
+    """The requirement to cite instead of `demand`, if the edition has it: a rejected `publish` belongs to part 2."""
+    fix: str = ""
+    """What to do about this violation. Leave it empty if the observation doesn't show which mistake was made."""
 
 
 class NotSeenError(Exception):
@@ -95,11 +100,9 @@ def _verdict(
         if violation is None and any(
             rule.number in action.details["rules"].split(",") for action in record.actions("untried")
         ):
-            return replace(ok_verdict, result="no verdict", cause=_why_not_seen(record)), False
+            return _without_verdict(ok_verdict, record, _why_not_seen(record)), False
     except NotSeenError as error:
-        return replace(
-            ok_verdict, result="no verdict", cause=str(error) or _why_not_seen(record) or _(rule.unseen_reason)
-        ), True
+        return _without_verdict(ok_verdict, record, str(error) or _why_not_seen(record) or _(rule.unseen_reason)), True
     if violation is None:
         return ok_verdict, False
     verdict = replace(
@@ -109,11 +112,19 @@ def _verdict(
         time=round(violation.evidence[-1].time, 1) if violation.evidence else None,
         messages=violation.evidence,
         key=violation.key,
+        fix=error_advice(record, violation.sentence) or violation.fix,
     )
     if verdict.result != "wrong":
         return verdict, False
-    demand = violation.demand or rule.demands[0]
+    demand = violation.due_with if violation.due_with in edition.demands else violation.demand or rule.demands[0]
     return replace(verdict, demand=edition.cite(demand), part=parts_of([demand], edition)), violation.blocks
+
+
+def _without_verdict(verdict: ProgramVerdict, record: ProgramRecord, cause: str) -> ProgramVerdict:
+    """The action "unconnected" means that the check ended because the program never reached the broker."""
+    is_unconnected = record.actions("unconnected") and cause == _why_not_seen(record)
+    fix = connection_advice(record) if is_unconnected else error_advice(record, cause)
+    return replace(verdict, result="no verdict", cause=cause, fix=fix)
 
 
 def _worst_violation(rule: ProgramRule, record: ProgramRecord, edition: Edition) -> Violation | None:

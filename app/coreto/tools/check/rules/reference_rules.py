@@ -28,17 +28,17 @@ def _gives_unique_ranks(record: ProgramRecord) -> Iterator[Violation]:
         rank = number_at(body_of(answer), "rank")
         if rank is None:
             sentence = _("The rank of '{name}' is missing, or is not a whole number.", name=name)
-            yield Violation(sentence, (answer,), "rank")
+            yield Violation(sentence, (answer,), "rank", fix=_("reply with 'rank', a whole number, in 'data'"))
             return
         if name in ranks:
             former_rank, former_answer = ranks[name]
             if former_rank != rank:
                 sentence = _("'{name}' had rank {former}, and later {rank}.", name=name, former=former_rank, rank=rank)
-                yield Violation(sentence, (former_answer, answer), "rank")
+                yield Violation(sentence, (former_answer, answer), "rank", fix=_(R1.advice))
         for other_name, (other_rank, message) in ranks.items():
             if other_rank == rank and other_name != name:
                 sentence = _("'{name}' and '{other}' both got rank {rank}.", name=name, other=other_name, rank=rank)
-                yield Violation(sentence, (message, answer), "rank")
+                yield Violation(sentence, (message, answer), "rank", fix=_(R1.advice))
         ranks[name] = rank, answer
     if not ranks:
         raise NotSeenError
@@ -83,31 +83,39 @@ def _lists_live_servers(record: ProgramRecord) -> Iterator[Violation]:
         reply = body_of(action.evidence[0])
         rows = rows_of(reply)
         entries = reply.data.get("list")
+        fix = _("reply with 'list' in 'data': one map with 'name' and 'rank' for each live server")
         if rows is None or not all(any(isinstance(value, int | float) for value in row) for row in rows):
             sentence = _(
                 "'list' must give the name and the rank of each server; it was {found}.", found=printable(entries)
             )
-            yield Violation(sentence, action.evidence, "list")
+            yield Violation(sentence, action.evidence, "list", fix=fix)
             return
         for name in action.details["there"].split(","):
             count = sum(name in row for row in rows)
             if count == 0:
                 sentence = _("'{name}' is alive, but the reference does not list it.", name=name)
-                yield Violation(sentence, action.evidence, "list")
+                yield Violation(
+                    sentence, action.evidence, "list", fix=_("list every server that has sent a recent heartbeat")
+                )
             if count > 1:
                 yield Violation(
-                    _("'{name}' is in the list {count} times.", name=name, count=count), action.evidence, "list"
+                    _("'{name}' is in the list {count} times.", name=name, count=count),
+                    action.evidence,
+                    "list",
+                    fix=fix,
                 )
         if entries is None:
-            yield Violation(_("The reply to 'list' has no field 'list' in 'data'."), action.evidence, demand="envelope")
+            yield Violation(
+                _("The reply to 'list' has no field 'list' in 'data'."), action.evidence, demand="envelope", fix=fix
+            )
         elif not all(isinstance(row, dict) and {"name", "rank"} <= set(row) for row in entries):
             sentence = _("Other references give each server as a map with 'name' and 'rank'.")
-            yield Violation(sentence, action.evidence, "list", "differs")
+            yield Violation(sentence, action.evidence, "list", "differs", fix=fix)
     for action in record.actions("never removed"):
         sentence = _(
             "'{name}' has sent no heartbeat for {seconds} s, but the reference still lists it.", **action.details
         )
-        yield Violation(sentence, action.evidence, "list")
+        yield Violation(sentence, action.evidence, "list", fix=_(R2.advice))
 
 
 R2 = Rule(

@@ -61,7 +61,7 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     why: str = ""
     """What goes wrong in a system that breaks the rule."""
     advice: str = ""
-    """What a programmer should do to follow the rule."""
+    """What a programmer should do to follow the rule. A program's report shows only the violation's own `fix`."""
     example: str = ""
     planted_defect: str = ""
     """For system rules: the defect that the tests inject into a correct system to verify that this rule detects it."""
@@ -123,7 +123,7 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
     findings: tuple[str, ...] = ()
     """Tap findings that explain the result."""
     fix: str = ""
-    """Cause-specific advice that overrides the rule's default."""
+    """Advice for this cause. If it is empty, a system's report shows the rule's advice, and a program's shows none."""
     rows: tuple[str, ...] = ()
     """Keys of the inferred mappings (rows of the reading) that the teacher can correct to get a verdict."""
     checked: Result | None = None

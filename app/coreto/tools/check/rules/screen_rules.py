@@ -13,8 +13,11 @@ from collections.abc import Iterator
 from coreto.texts import N_, _
 from coreto.tools.capture.meaning.words import pattern
 from coreto.tools.check.program_record import CheckerAction, ProgramMessage, ProgramRecord, body_of
+from coreto.tools.check.programs.program import error_lines
+from coreto.tools.check.rules.advice import USE_MESSAGEPACK
 from coreto.tools.check.rules.judging import NotSeenError, Violation
 from coreto.tools.check.rules.rule import Rule
+from coreto.wire.names import printable
 
 _MISSING_VALUE = pattern("missing value")
 """Matches what programs print for a field that a publication does not have."""
@@ -59,7 +62,7 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
                 "The client cannot read publications in MessagePack. It does display them in this format: {format}.",
                 format=action.details["format"],
             )
-            yield Violation(sentence, evidence, demand="format", blocks=False)
+            yield Violation(sentence, evidence, demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
         else:
             yield Violation(_("The client only displays publications that use its own field names."), result="differs")
         return
@@ -67,18 +70,25 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
     token = last.details["token"]
     line = next((line for line in _printed_after(record, last).splitlines() if token in line), "")
     if is_raw(output):
-        yield Violation(_("The client printed the bytes of a publication without decoding them."), evidence)
+        fix = _("decode the publication's second frame, and print its 'user' and 'message'")
+        yield Violation(_("The client printed the bytes of a publication without decoding them."), evidence, fix=fix)
     elif line and not _MISSING_VALUE.search(line.partition(token)[0]):
-        yield Violation(_("The message appeared without the name of its sender, {user}.", user=user), evidence)
+        fix = _("also print the publication's 'user', or 'src' for a direct message")
+        yield Violation(_("The message appeared without the name of its sender, {user}.", user=user), evidence, fix=fix)
     # The client got the publication from another group's server, so no other format was tried.
     elif record.actions("pair"):
         text = _one_line(last.details["text"])
         yield Violation(_("{user} wrote '{text}', but the message did not appear.", user=user, text=text), evidence)
+    # A listening thread that crashes prints its error, and leaves the rest of the client running.
+    elif errors := error_lines(record.output(until=last.time)):
+        raise NotSeenError(
+            _("Instead of showing a publication, the client printed: {line}", line=printable(errors[0], 200))
+        )
     else:
         raise NotSeenError(
             _(
-                "The client did not display a publication in any format that Coreto knows. The assignment leaves this "
-                "format open, so try the client with its own server."
+                "The client did not display a publication in any format that Coreto knows. Does it read its SUB socket "
+                "while it waits for input? If so, try it with its own server: the assignment leaves this format open."
             )
         )
 
@@ -128,7 +138,7 @@ def _compares_topics(record: ProgramRecord) -> Iterator[Violation]:
             other=action.details["other"],
             topic=action.details["topic"],
         )
-        yield Violation(sentence, _publication_of(record, action))
+        yield Violation(sentence, _publication_of(record, action), fix=_(C11.advice))
     if not any(
         next_message.details["token"] in record.output(action.time) for next_message in record.actions("after aside")
     ):
@@ -158,10 +168,15 @@ def _reports_errors(record: ProgramRecord) -> Iterator[Violation]:
     if not COMPLAINT.search(output) and not any(
         word in output for word in action.details["reason"].split() if len(word) > 6
     ):
-        yield Violation(_("The server rejected a message, but the user was not notified."), action.evidence, "status")
+        yield Violation(
+            _("The server rejected a message, but the user was not notified."),
+            action.evidence,
+            "status",
+            fix=_(C12.advice),
+        )
     if action.details["ended"]:
         sentence = _("The client stopped after the reply 'erro'. {reason}", reason=action.details["ended"])
-        yield Violation(sentence, action.evidence, result="fragile")
+        yield Violation(sentence, action.evidence, result="fragile", fix=_(C12.advice))
 
 
 C12 = Rule(
@@ -189,11 +204,13 @@ def _survives_missing_reply(record: ProgramRecord) -> Iterator[Violation]:
     if _after_unanswered(record):
         return
     if silence.details["ended"]:
-        yield Violation(_("A request got no reply. {reason}", reason=silence.details["ended"]), withheld)
+        yield Violation(
+            _("A request got no reply. {reason}", reason=silence.details["ended"]), withheld, fix=_(C13.advice)
+        )
     sentence = _(
         "A request got no reply, and the program sent nothing more in the next {seconds} s.", **silence.details
     )
-    yield Violation(sentence, withheld)
+    yield Violation(sentence, withheld, fix=_(C13.advice))
 
 
 def _after_unanswered(record: ProgramRecord) -> list[ProgramMessage]:
@@ -231,16 +248,18 @@ def _does_things_once(record: ProgramRecord) -> Iterator[Violation]:
         is_same = first.service == second.service and first.data.get("message") == second.data.get("message")
         if is_same and (first.data.get("id") is None or first.data.get("id") != second.data.get("id")):
             sentence = _("The client resent a message without reusing its 'id', so it may be stored twice.")
-            yield Violation(sentence, (withheld_request, later_requests[0]), "id")
+            fix = _("give every message an 'id', and reuse it when you retry")
+            yield Violation(sentence, (withheld_request, later_requests[0]), "id", fix=fix)
     for action in record.actions("repeated"):
         if record.output(action.time).count(action.details["token"]) > 1:
-            yield Violation(
-                _("A publication that arrived twice was shown twice."), _publication_of(record, action), "seq"
-            )
+            sentence = _("A publication that arrived twice was shown twice.")
+            fix = _("skip a publication whose 'seq' you have already shown")
+            yield Violation(sentence, _publication_of(record, action), "seq", fix=fix)
     for action in record.actions("dropped"):
         if action.details["token"] not in record.output(action.time):
             sentence = _("A publication was lost. Your client received the next one, but never fetched the lost one.")
-            yield Violation(sentence, _publication_of(record, record.actions("after drop")[0]), "seq")
+            fix = _("if 'seq' skips a number, fetch the missing messages with 'history'")
+            yield Violation(sentence, _publication_of(record, record.actions("after drop")[0]), "seq", fix=fix)
 
 
 C14 = Rule(
@@ -268,11 +287,13 @@ def _survives_garbage(record: ProgramRecord) -> Iterator[Violation]:
     """Check that the client still runs and shows messages after a publication that cannot be decoded."""
     garbage = record.actions("garbage")[0]
     if exit_reason := record.actions("garbage over")[0].details["ended"]:
-        yield Violation(_("The program received a malformed message. {reason}", reason=exit_reason))
+        yield Violation(_("The program received a malformed message. {reason}", reason=exit_reason), fix=_(C15.advice))
     if not any(action.details["token"] in record.output(action.time) for action in record.actions("after garbage")):
         publications = [message for message in record.messages("proxy", sent=False) if message.time >= garbage.time]
         yield Violation(
-            _("The program displayed nothing more after receiving a malformed message."), tuple(publications[:1])
+            _("The program displayed nothing more after receiving a malformed message."),
+            tuple(publications[:1]),
+            fix=_(C15.advice),
         )
 
 

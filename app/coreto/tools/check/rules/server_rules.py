@@ -8,20 +8,33 @@ word in a test message. `reference_rules` reuses S1 and S3.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import groupby, pairwise
+
+from msgspec.structs import replace
 
 from coreto.texts import N_, _
 from coreto.tools.capture.delivery import matches
-from coreto.tools.check.dialects import STATUSES, listed_names, outcome_of
+from coreto.tools.check.dialects import FIELDS, STATUSES, listed_names, outcome_of
 from coreto.tools.check.program_record import (
     CheckerAction,
     DecodedFrame,
+    Exited,
     Hop,
     ProgramMessage,
     ProgramRecord,
     RequestAndReply,
     body_of,
+    content_of,
     number_at,
     topic_of,
+)
+from coreto.tools.check.rules.advice import (
+    USE_ENCODER,
+    USE_ENVELOPE,
+    USE_MESSAGEPACK,
+    connection_advice,
+    has_tried,
+    with_tried_ports,
 )
 from coreto.tools.check.rules.group_rules import S7, S8, S9, S11
 from coreto.tools.check.rules.judging import NotApplicableError, NotSeenError, Violation
@@ -33,6 +46,8 @@ REQUESTING_HOPS: tuple[Hop, ...] = ("broker", "server")
 """The checker sends requests in these roles: as the broker to a server, and as a server to a reference."""
 BURST = 50
 """Number of messages that are sent in a row; all of them must be published."""
+_LATER_DEMANDS = {"publish": "publish", "message": "direct"}
+"""The requirement for each service that a server for the first part doesn't have yet."""
 
 
 def _answered_calls(record: ProgramRecord) -> list[tuple[RequestAndReply, DecodedFrame]]:
@@ -46,12 +61,17 @@ def _answered_calls(record: ProgramRecord) -> list[tuple[RequestAndReply, Decode
 
 def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
     """Check that every valid request gets a reply. Failing to reply to an invalid request is reported as `fragile`."""
+    if reason := _exit_after_each_reply(record):
+        sentence = _("The program exits after each reply: {reason}", reason=reason)
+        yield Violation(sentence, fix=_("keep the program running: receive and reply in an endless loop"))
     for action in record.actions("unanswered"):
-        sentence = _("There was no reply to the '{service}' request.", service=action.details["service"])
-        demand = action.details["service"] if action.details["service"] in ("rank", "list", "heartbeat") else ""
-        yield Violation(
-            _with_exit_reason(sentence, action), action.evidence, demand=demand, blocks=not record.actions("working")
-        )
+        service = action.details["service"]
+        sentence = _with_exit_reason(_("There was no reply to the '{service}' request.", service=service), action)
+        # After a crash, the program's own error says more than any advice.
+        fix = "" if action.details["ended"] else _("send a reply to every '{service}' request", service=service)
+        demand = service if service in ("rank", "list", "heartbeat") else ""
+        violation = Violation(sentence, action.evidence, demand=demand, blocks=not record.actions("working"), fix=fix)
+        yield replace(violation, due_with=_LATER_DEMANDS.get(service, ""))
     for action in record.actions("no reply to nonsense"):
         service = body_of(action.evidence[0]).service
         if service:
@@ -61,10 +81,24 @@ def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
             )
         else:
             sentence = _("There was no reply to a malformed request.")
-        yield Violation(_with_exit_reason(sentence, action), action.evidence, result="fragile")
+        yield Violation(_with_exit_reason(sentence, action), action.evidence, result="fragile", fix=_(S1.advice))
     if not record.actions("disturbed") and not record.actions("rejected"):
         # Called only to raise `NotSeenError` if nothing was answered.
         _answered_calls(record)
+
+
+def _exit_after_each_reply(record: ProgramRecord) -> str:
+    """If the program sent several replies, but never two in one run, return the reason for its first exit."""
+    events = [
+        entry
+        for entry in record.entries
+        if isinstance(entry, Exited)
+        or (isinstance(entry, ProgramMessage) and entry.sent and entry.hop in REQUESTING_HOPS)
+    ]
+    replies_per_run = [len(list(run)) for kind, run in groupby(events, type) if kind is ProgramMessage]
+    if len(replies_per_run) > 1 and max(replies_per_run) == 1:
+        return next((ended.reason for ended in record.unexpected_exits()), "")
+    return ""
 
 
 def _with_exit_reason(sentence: str, action: CheckerAction) -> str:
@@ -89,27 +123,46 @@ S1 = Rule(
 )
 
 
+def _rejection(action: CheckerAction) -> Violation:
+    service = action.details["service"]
+    if body_of(action.evidence[-1]).fields:
+        sentence = _("The program rejected a valid '{service}' request: {said}", **action.details)
+        violation = Violation(sentence, action.evidence, "status")
+    else:
+        sentence = _("The reply to '{service}' was not a map in MessagePack or JSON.", service=service)
+        violation = Violation(sentence, action.evidence, fix=_(USE_ENCODER))
+    return replace(violation, due_with=_LATER_DEMANDS.get(service, ""), blocks=service != "message")
+
+
 def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
     """Yield a violation for each valid request that the program rejected or accepted only with different field names.
     Also yield one for each reply that is not a MessagePack map with `service` and `data`."""
-    for action in record.actions("rejected"):
-        sentence = _("The program rejected a valid '{service}' request: {said}", **action.details)
-        yield Violation(sentence, action.evidence, "status", blocks=action.details["service"] != "message")
+    # The check goes on without direct messages, so `_uses_statuses` first looks for the cause in the other replies.
+    yield from (_rejection(action) for action in record.actions("rejected") if action.details["service"] != "message")
     for action in record.actions("manner"):
         if action.details["names"]:
             sentence = _(
                 "The program only accepts '{service}' with fields that are not in the assignment: {said}",
                 **action.details,
             )
-            yield Violation(sentence, action.evidence, demand="envelope", blocks=False)
+            fields = ", ".join(f"'{field}'" for field in FIELDS.get(action.details["service"], ("user",)))
+            fix = _("read {fields} from the request's 'data'", fields=fields)
+            yield Violation(sentence, action.evidence, demand="envelope", blocks=False, fix=fix)
     for call, reply in _answered_calls(record):
         if reply.encoding == "json":
-            yield Violation(_("A reply was in JSON, not in MessagePack."), call.evidence, demand="format", blocks=False)
+            sentence = _("A reply was in JSON, not in MessagePack.")
+            yield Violation(sentence, call.evidence, demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
         elif not reply.encoding:
-            yield Violation(_("A reply was neither MessagePack nor JSON."), call.evidence, demand="format")
+            yield Violation(
+                _("A reply was neither MessagePack nor JSON."), call.evidence, demand="format", fix=_(USE_ENCODER)
+            )
         if reply.encoding and ("service" not in reply.fields or not isinstance(reply.fields.get("data"), dict)):
             sentence = _("A reply was not a map with 'service' and 'data'.")
-            yield Violation(sentence, call.evidence, demand="envelope", blocks=False)
+            yield Violation(sentence, call.evidence, demand="envelope", blocks=False, fix=_(USE_ENVELOPE))
+
+
+def _has_name(listed: CheckerAction) -> bool:
+    return listed.details["name"] in (listed_names(body_of(listed.evidence[-1])) or ())
 
 
 def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
@@ -120,19 +173,20 @@ def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
         reply = body_of(action.evidence[-1])
         # The assignment of 2025 puts the list of channels under `users`, so that key is right for both lists.
         names = next((reply.data[key] for key in (service, "users") if key in reply.data), None)
-        if action.details["name"] not in (listed_names(reply) or ()):
+        fix = _("reply with a list of all the stored names, in the field '{service}' of 'data'", service=service)
+        if not _has_name(action):
             sentence = _("'{name}' was accepted, but is missing from the reply to '{service}'.", **action.details)
-            yield Violation(sentence, action.evidence, service, demand=service)
+            yield Violation(sentence, action.evidence, service, demand=service, fix=fix)
         elif names is None:
             sentence = _("The reply to '{service}' uses a different field name for its list.", service=service)
-            yield Violation(sentence, action.evidence, "data", blocks=False)
+            yield Violation(sentence, action.evidence, "data", blocks=False, fix=fix)
         elif not isinstance(names, list) or not all(isinstance(name, str) for name in names):
             sentence = _(
                 "Other servers answer '{service}' with a list of names; this one returned {found}.",
                 service=service,
                 found=printable(names),
             )
-            yield Violation(sentence, action.evidence, service, "differs")
+            yield Violation(sentence, action.evidence, service, "differs", fix=fix)
     for call, reply in _answered_calls(record):
         service = body_of(call.request).service
         status = reply.data.get("status")
@@ -143,7 +197,14 @@ def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
                 status=repr(status),
                 good=STATUSES[service][0],
             )
-            yield Violation(sentence, call.evidence, "status", blocks=False)
+            fix = _(
+                "set 'status' in 'data' to exactly '{good}', or to 'erro' if you reject the request",
+                good=STATUSES[service][0],
+            )
+            yield Violation(
+                sentence, call.evidence, "status", due_with=_LATER_DEMANDS.get(service, ""), blocks=False, fix=fix
+            )
+    yield from map(_rejection, record.actions("rejected"))
     if not record.actions("working"):
         raise NotSeenError
 
@@ -163,18 +224,22 @@ S2 = Rule(
 )
 
 
+_ADD_CLOCK = N_("add 'clock', your logical clock as a whole number, to every message that you send")
+
+
 def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
-    """Check that each reply has a `timestamp` and a higher `clock` than its request, and that each publication has a
-    `clock`."""
+    """Check that each reply has a `timestamp` and a higher `clock` than its request, that the clock never goes back,
+    and that each publication has a `clock`."""
     for call, reply in _answered_calls(record):
         request_clock = number_at(body_of(call.request))
         reply_clock = number_at(reply)
         evidence = call.evidence
         if "timestamp" not in {**reply.fields, **reply.data}:
-            yield Violation(_("A reply had no 'timestamp'."), evidence, "timestamp", demand="timestamp")
+            fix = _("add 'timestamp', the current time, to the 'data' of every reply")
+            yield Violation(_("A reply had no 'timestamp'."), evidence, "timestamp", demand="timestamp", fix=fix)
         if reply_clock is None:
             sentence = _("In a reply, 'clock' was missing or was not a whole number.")
-            yield Violation(sentence, evidence, "clock", demand="clock-field")
+            yield Violation(sentence, evidence, "clock", demand="clock-field", fix=_(_ADD_CLOCK))
         elif request_clock is not None and reply_clock <= request_clock:
             sentence = _(
                 "The clock value was {asked} in the request and {got} in the reply, where it must be at least {least}.",
@@ -182,13 +247,24 @@ def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
                 got=reply_clock,
                 least=request_clock + 1,
             )
-            yield Violation(
-                sentence, evidence, "clock", demand="clock-send" if reply_clock == request_clock else "clock-receive"
+            demand = "clock-send" if reply_clock == request_clock else "clock-receive"
+            yield Violation(sentence, evidence, "clock", demand=demand, fix=_(S3.advice))
+    for (earlier, earlier_reply), (later, later_reply) in pairwise(_answered_calls(record)):
+        before, asked, after = (
+            number_at(content) or 0 for content in (earlier_reply, body_of(later.request), later_reply)
+        )
+        if earlier.request.program == later.request.program and asked < after < before:
+            sentence = _(
+                "After a request with a lower clock value, the clock went back from {before} to {after}.",
+                before=before,
+                after=after,
             )
+            evidence = (*earlier.evidence[1:], *later.evidence)
+            yield Violation(sentence, evidence, "clock", demand="clock-receive", fix=_(S3.advice))
     for action in record.actions("published"):
         for message in _delivered_publications(record, action, action.details["token"]):
             if body_of(message).fields and b"clock" not in message.frames[-1]:
-                yield Violation(_("A publication had no 'clock'."), (message,), demand="clock-field")
+                yield Violation(_("A publication had no 'clock'."), (message,), demand="clock-field", fix=_(_ADD_CLOCK))
 
 
 S3 = Rule(
@@ -210,8 +286,9 @@ def _refuses_impossible_requests(record: ProgramRecord) -> Iterator[Violation]:
         if outcome_of(body_of(action.evidence[-1])):
             sentence = _("{what}: the reply reported success.", what=action.details["what"])
             is_open = action.details["demand"] == "channels"
+            fix = _("reply 'erro' if the channel already exists") if is_open else _(S4.advice)
             yield Violation(
-                sentence, action.evidence, "status", "differs" if is_open else None, action.details["demand"]
+                sentence, action.evidence, "status", "differs" if is_open else None, action.details["demand"], fix=fix
             )
 
 
@@ -230,6 +307,9 @@ S4 = Rule(
     needs=("S2",),
     required_action="asked everything",
 )
+
+
+_PUBLISH_ALL = N_("send every accepted message through a PUB socket that you open once, at the start")
 
 
 def _delivered_publications(record: ProgramRecord, action: CheckerAction, token: str) -> list[ProgramMessage]:
@@ -251,24 +331,40 @@ def _publishes(record: ProgramRecord) -> Iterator[Violation]:
         delivered = [
             publications[0] for token in tokens if (publications := _delivered_publications(record, action, token))
         ]
-        misrouted = [publication for publication in record.publications(tokens[-1]) if topic in topic_of(publication)]
-        if not delivered and misrouted:
-            sentence = _(
-                "A message to '{topic}' was published on the topic '{found}'.",
-                topic=topic,
-                found=printable(topic_of(misrouted[0])),
-            )
-            yield Violation(sentence, (misrouted[0],), demand=demand, blocks=demand == "publish")
-        elif len(delivered) <= len(tokens) / 2:
-            # A new PUB socket may lose its first messages, so tolerate losing fewer than half. S6 checks that none are
-            # lost.
-            sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
-            yield Violation(sentence, demand=demand, blocks=demand == "publish")
+        # A new PUB socket may lose its first messages, so tolerate losing fewer than half. S6 allows no loss.
+        if len(delivered) <= len(tokens) / 2:
+            violation = _why_not_delivered(record, topic, tokens[-1]) if not delivered else next(_publishes_all(record))
+            yield replace(violation, demand=demand, blocks=demand == "publish")
         elif user.encode() not in b"".join(delivered[0].frames):
             sentence = _("The publication does not include its sender, '{user}'.", user=user)
-            yield Violation(sentence, (delivered[0],), "user", demand="display", blocks=False)
+            fix = _("include the sender's name in the publication")
+            yield Violation(sentence, (delivered[0],), "user", demand="display", blocks=False, fix=fix)
         elif body_of(delivered[0]).encoding != "msgpack":
-            yield Violation(_("A publication was not in MessagePack."), (delivered[0],), demand="format", blocks=False)
+            sentence = _("A publication was not in MessagePack.")
+            yield Violation(sentence, (delivered[0],), demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
+
+
+def _why_not_delivered(record: ProgramRecord, topic: str, token: str) -> Violation:
+    """Describe what reached the proxy, if anything, in place of the message with this token."""
+    # A server may also pass the message to its peers through the proxy, so prefer a topic that resembles the right one.
+    for stray in sorted(record.publications(token), key=lambda publication: topic not in topic_of(publication)):
+        fix = _("send two frames: first exactly the name of the channel or recipient, then the message")
+        if content_of(stray.frames[0]).fields:
+            return Violation(_("A publication began with the message instead of the topic."), (stray,), fix=fix)
+        sentence = _(
+            "A message to '{topic}' was published on the topic '{found}'.",
+            topic=topic,
+            found=printable(topic_of(stray)),
+        )
+        return Violation(sentence, (stray,), fix=fix)
+    for other in record.messages("proxy", sent=True):
+        if topic_of(other) == topic:
+            fix = _("include the request's 'message' in the publication") if body_of(other).fields else _(USE_ENCODER)
+            return Violation(_("The publication does not include the message's text."), (other,), fix=fix)
+    sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
+    if has_tried(record, "proxy") or record.messages("proxy", sent=True):
+        return Violation(sentence, fix=_(_PUBLISH_ALL))
+    return Violation(with_tried_ports(sentence, record), fix=connection_advice(record, "proxy"))
 
 
 S5 = Rule(
@@ -302,7 +398,8 @@ def _publishes_all(record: ProgramRecord) -> Iterator[Violation]:
                 lost=len(lost_numbers),
                 count=len(tokens),
                 number=lost_numbers[0],
-            )
+            ),
+            fix=_(_PUBLISH_ALL),
         )
 
 
@@ -330,16 +427,25 @@ def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
     if lost_kind and action.details["doubt"]:
         reason = action.details["doubt"]
         raise NotSeenError(_("The program may need something that its container provides: {reason}", reason=reason))
+    for listed in record.actions("listed"):
+        if listed.details["service"] == lost_kind and not _has_name(listed):
+            raise NotSeenError(_("The reply to '{service}' was wrong even before the restart.", service=lost_kind))
+    was_on_disk = lost_kind in action.details.get("saved", "").split(",")
+    fix = (
+        _("the data was saved: load it when the server starts, and don't overwrite it")
+        if was_on_disk
+        else _(S10.advice)
+    )
     if lost_kind == "messages":
         sentence = _("After the server was restarted, the messages were neither in 'history' nor in its files.")
-        yield Violation(sentence, demand="message-storage")
+        yield Violation(sentence, demand="message-storage", fix=fix)
     elif lost_kind:
         sentence = _(
             "After the server was restarted, '{name}' was missing from '{service}'.",
             name=action.details["user" if lost_kind == "users" else "channel"],
             service=lost_kind,
         )
-        yield Violation(sentence, action.evidence[1:], lost_kind)
+        yield Violation(sentence, action.evidence[1:], lost_kind, fix=fix)
 
 
 S10 = Rule(
@@ -370,7 +476,7 @@ def _keeps_private(record: ProgramRecord) -> Iterator[Violation]:
                 topic=topic,
                 found=printable(topic_of(message)),
             )
-            yield Violation(sentence, (message,))
+            yield Violation(sentence, (message,), fix=_("publish a direct message only on its recipient's topic"))
 
 
 S12 = Rule(
@@ -390,14 +496,15 @@ S12 = Rule(
 def _resists_harmful_requests(record: ProgramRecord) -> Iterator[Violation]:
     """Check that the server refuses a channel called `servers`, and does not adopt a huge clock value."""
     for action in record.actions("reserved name"):
-        yield Violation(_("The server accepted a channel called 'servers'."), action.evidence, "status")
+        fix = _("reply 'erro' to a request for a channel called 'servers'")
+        yield Violation(_("The server accepted a channel called 'servers'."), action.evidence, "status", fix=fix)
     for action in record.actions("huge clock"):
         clock = number_at(body_of(action.evidence[0]))
         if clock is not None and clock > CLOCK_MAX:
             sentence = _(
                 "A request had the clock value 2^62, and now the server's own clock reads {clock}.", clock=clock
             )
-            yield Violation(sentence, action.evidence, "clock")
+            yield Violation(sentence, action.evidence, "clock", fix=_("ignore a clock value far above your own"))
 
 
 S13 = Rule(

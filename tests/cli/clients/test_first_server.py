@@ -1,0 +1,83 @@
+"""The manual's "Your first server" works as printed, and the chat needs no more than the assignment asks for."""
+
+import contextlib
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from coreto.launcher.config.addresses import BASE_PORT, FOREIGN_BACKEND
+from tests.support.program import END_SECONDS, environment
+from tests.tools.check.students import require_enclosure
+
+pytestmark = pytest.mark.namespaces  # the page uses the default ports
+
+PAGE = (Path(__file__).parents[3] / "docs/en/first-server.md").read_text("utf-8")
+(CODE,) = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
+BROKER, SERVER, CHAT, CHECK = "".join(re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL)).splitlines()
+
+
+def words_of(command):
+    program, *words = shlex.split(command)
+    words = [sys.executable if word == "python" else word for word in words]
+    return [sys.executable, *(["-m", "coreto"] if program == "coreto" else ["-u"]), *words]
+
+
+def options_in(folder):
+    variables = {**environment(), "HOME": str(folder), "CORETO_LANG": "en"}
+    return {"cwd": folder, "env": variables, "text": True, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+
+
+def run(command, folder, typed=""):
+    return subprocess.run(words_of(command), input=typed, timeout=2 * END_SECONDS, check=False, **options_in(folder))
+
+
+@contextlib.contextmanager
+def running_server(folder, code):
+    (folder / "server.py").write_text(code, "utf-8")
+    with contextlib.ExitStack() as exits:
+        for command in (BROKER, SERVER):
+            process = exits.enter_context(subprocess.Popen(words_of(command), **options_in(folder)))
+            exits.callback(process.kill)
+            if command == BROKER:
+                assert any("listening" in line for line in process.stdout)
+        yield process
+
+
+def test_chat_creates_channels_with_only_the_assignments_services(tmp_path):
+    assert str(BASE_PORT + FOREIGN_BACKEND) in CODE
+    with running_server(tmp_path, CODE) as server:
+        chat = run(CHAT, tmp_path, "/join sala\n/channel aula\n/join @ana\n/channels\n")
+        server.kill()
+        services = {line.split()[0] for line in server.stdout}
+    assert chat.returncode == 0, chat.stdout
+    assert "You are in sala, a new channel." in chat.stdout
+    assert '"sala", "aula"' in (tmp_path / "chat.json").read_text("utf-8")
+    assert services == {"login", "users", "channel", "channels"}
+
+
+def test_silence_of_a_json_server_names_the_flag(tmp_path):
+    with running_server(tmp_path, CODE.replace("except Exception", "except KeyError")):
+        chat = run("coreto chat --user ana", tmp_path, "/users\n")
+    assert "--encoding json" in chat.stdout
+
+
+def test_check_gives_the_server_a_short_report_without_failures(tmp_path):
+    require_enclosure()
+    (tmp_path / "server.py").write_text(CODE, "utf-8")
+    check = run(CHECK, tmp_path)
+    assert check.returncode == 0, check.stdout
+    assert re.findall(r"(?m)^[✗!~?-] \w+", check.stdout) == ["! S13"]
+    assert len(check.stdout.splitlines()) < 10
+
+
+@pytest.mark.nightly("the checker waits for the server to accept `publish`")
+def test_check_without_a_part_blames_the_later_part_and_names_the_flag(tmp_path):
+    require_enclosure()
+    (tmp_path / "server.py").write_text(CODE, "utf-8")
+    check = run("coreto check server --patience 0.2 -- python server.py", tmp_path)
+    assert re.findall(r"(?m)^✗ .* part (\d)", check.stdout) == ["2", "4"]
+    assert "add --part 1." in check.stdout
