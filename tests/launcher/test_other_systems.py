@@ -18,13 +18,21 @@ from coreto.launcher.data.own_servers import prepare_servers
 from coreto.launcher.jetstream import nats_server
 from coreto.launcher.offline.backup import back_up
 from coreto.store.database import StoreError
-from coreto.store.files import write_whole
+from coreto.store.files import make_folder, write_whole
 from coreto.store.server import ServerStore
 from coreto.teaching.manual import documents
 from coreto.tools.check.programs.limits import process_table
 from tests.support.running import plan
 
 pytestmark = pytest.mark.processes
+
+
+def test_every_new_folder_gets_its_own_access_list(tmp_path, monkeypatch):
+    """On Windows, the mode alone would give an elevated process's folder only to the administrators."""
+    made_private = []
+    monkeypatch.setattr("coreto.store.files.make_private", made_private.append)
+    make_folder(tmp_path / "coreto-roles/running")
+    assert made_private == [tmp_path / "coreto-roles", tmp_path / "coreto-roles/running"]
 
 
 def test_file_manager_files_are_not_mistaken_for_servers_or_foreign_data(tmp_path):
