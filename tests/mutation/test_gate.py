@@ -134,7 +134,7 @@ def test_request_without_a_key_reaches_only_the_open_routes():
 
 def test_public_route_ignores_the_teachers_key_and_receives_the_post_body():
     asked = request("POST", **{KEY_HEADER: "teach", TAB_HEADER: "tab"})
-    assert admitted(asked, None) == RouteCall("chat", HERE, {"a": "query", "b": "path"}, b"body", "tab")
+    assert admitted(asked, None) == RouteCall("chat", HERE, {"a": "query", "b": "path"}, b"body", "tab", True)
 
 
 def test_body_that_does_not_arrive_in_time_is_refused(monkeypatch):

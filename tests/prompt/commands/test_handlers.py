@@ -727,3 +727,13 @@ def test_learn_command_lists_lessons_first_and_accepts_old_aliases_for_the_tour(
     names = [line.split()[0] for line in run("/learn").splitlines()[2:]]
     assert (names[0], names[names.index("first-steps") - 1]) == ("first-chat", "own-client")
     assert run("/learn first-steps") == run("/learn 0") == run("/tour") == run("/lab tour")
+
+
+def test_renaming_another_channel_leaves_the_open_conversation_alone(run, session, chat):
+    for line in ("/login ana", "/join estudo", "/join geral"):
+        run(line)
+    chat.arrived.append(ChannelChange("estudo", "rename", "prova"))
+    session.take_received()
+    assert "prova" in session.known_names.joined
+    run("still here")
+    assert (session.open_conversation, chat.rooms["geral"][-1].message) == ("geral", "still here")
