@@ -18,7 +18,7 @@ FAULTY = (
     Student("server", "replicates-no-messages", {"S11": "replication"}, "S10 S11"),
     Student("server", "forgets-messages", {"S10": "message-storage"}, "S5 S10"),
     Student("server", "wants-name", {"S2": "envelope"}, "S1 S2 S3 S4 S5 S10"),
-    Student("server", "refuses-with-error", {"S2": "envelope"}, "S2 S4 S5"),
+    Student("server", "refuses-with-error", {"S2": "publish"}, "S2 S4 S5"),
     Student("server", "json", {"S2": "format"}, "S1 S2 S3 S4 S10"),
     Student("server", "shared-volume", {"S11": "own-files"}, "S11", edition="2026"),
     Student("server", "", {"S11": "availability"}, "S11", edition="2026"),

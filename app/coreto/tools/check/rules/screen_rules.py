@@ -79,8 +79,8 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
     elif record.actions("pair"):
         text = _one_line(last.details["text"])
         yield Violation(_("{user} wrote '{text}', but the message did not appear.", user=user, text=text), evidence)
-    # A listening thread that crashes prints its error, and leaves the rest of the client running.
-    elif errors := error_lines(record.output(until=last.time)):
+    # A listening thread that crashes prints a heading and its error, and leaves the rest of the client running.
+    elif errors := [error for error in error_lines(record.output(until=last.time)) if not error.endswith(":")]:
         raise NotSeenError(
             _("Instead of showing a publication, the client printed: {line}", line=printable(errors[0], 200))
         )
