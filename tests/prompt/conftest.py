@@ -15,7 +15,6 @@ from coreto.client.cluster_checker import CheckResult
 from coreto.client.cluster_state import SurveyedServer
 from coreto.client.conversations import ActiveUser, PlacesState, PlaceState
 from coreto.client.direct_requests import Answer
-from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.client.membership import Members
 from coreto.client.name_codes import Codes
@@ -63,7 +62,6 @@ class FakeChat:
     """Stores what it is told and delivers it to its one subscriber, as the cluster does."""
 
     may_need_json = False
-    directory = Directory()
 
     people: list[str] = field(default_factory=list)
     rooms: dict[str, list[Message]] = field(default_factory=dict)

@@ -249,11 +249,13 @@ def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
             )
             demand = "clock-send" if reply_clock == request_clock else "clock-receive"
             yield Violation(sentence, evidence, "clock", demand=demand, fix=_(S3.advice))
+    exit_times = [entry.time for entry in record.entries if isinstance(entry, Exited)]
     for (earlier, earlier_reply), (later, later_reply) in pairwise(_answered_calls(record)):
         before, asked, after = (
             number_at(content) or 0 for content in (earlier_reply, body_of(later.request), later_reply)
         )
-        if earlier.request.program == later.request.program and asked < after < before:
+        was_restarted = any(earlier.request.time < time < later.request.time for time in exit_times)
+        if earlier.request.program == later.request.program and asked < after < before and not was_restarted:
             sentence = _(
                 "After a request with a lower clock value, the clock went back from {before} to {after}.",
                 before=before,
