@@ -150,7 +150,7 @@ def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: 
         actions=[(number, line.removeprefix("> ")) for number, line in code_lines(on_cards, "")],
         facts=[(number, read_fact(number, line, version)) for number, line in check_lines],
         notes=notes + unclosed,
-        warnings=_warnings(blocks, on_cards, version),
+        warnings=(*_warnings(blocks, on_cards, version), *_actions_that_never_run(on_cards)),
         lines=tuple(lines),
     )
 
@@ -177,6 +177,15 @@ def _warnings(blocks: list[Block], on_cards: list[Block], version: int) -> tuple
         line=f"`<!-- lesson format {max(too_new_lines.values())} -->`",
     )
     return ((min(too_new_lines), reason),)
+
+
+def _actions_that_never_run(on_cards: list[Block]) -> list[tuple[int, str]]:
+    """Return a warning for each block that looks like an action, but has a language and so is only shown."""
+    return [
+        (block.line, _("this block is only shown; to run it, remove `{mark}` from its first line", mark=block.mark))
+        for block in on_cards
+        if block.kind == "code" and block.mark and re.match(r"\s*>(?!>)", block.text)
+    ]
 
 
 def _blocks_under(heading: re.Pattern[str], sections: list[list[Block]], version: int) -> list[Block]:

@@ -242,3 +242,20 @@ def test_learn_command_rejects_a_lesson_that_names_an_unknown_server(tmp_path, r
     finished = run_cli("learn", file, "--data", tmp_path, "--lang", "en")
     assert finished.returncode == 2
     assert "aula.md, line 12: the cluster has no s4" in finished.stderr
+
+
+@pytest.mark.parametrize(
+    ("mark", "line", "is_warned"),
+    [
+        ("text", "> /kill s1", True),
+        ("sh", "> hello", True),
+        ("Console", " >/kill s1", True),
+        ("", "> /kill s1", False),
+        ("python", ">>> 1 + 1", False),
+        ("sh", "ls > files", False),
+    ],
+)
+def test_action_in_a_block_with_a_language_gets_a_warning(tmp_path, mark, line, is_warned):
+    (file := tmp_path / "aula.md").write_text(f"# T\n### Card\n```{mark}\n{line}\n```\n**Log.** So.\n")
+    warning = f"aula.md, line 3: this block is only shown; to run it, remove `{mark.lower()}` from its first line"
+    assert own_lessons.warnings_of(read_own(file)) == [warning] * is_warned
