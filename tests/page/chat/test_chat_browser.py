@@ -343,6 +343,14 @@ def test_phone_stops_showing_healthy_while_its_update_stream_is_silent(room, win
     expect(page.locator(".pill")).to_have_text("Healthy")
 
 
+def test_link_ends_before_closing_quotes_brackets_and_ellipses(room, window):
+    text = "“http://a.test/1” http://a.test/2… ‘http://a.test/3’ «http://a.test/4». [http://a.test/5] http://a.test/[6]"
+    phone = window(room[1]).enter_unprotected("quoter")
+    phone.say(text)
+    links = phone.message(text).locator("a").all_text_contents()
+    assert links == [f"http://a.test/{path}" for path in ("1", "2", "3", "4", "5", "[6]")]
+
+
 def test_hostile_text_is_escaped_and_command_output_stays_outside_the_conversation(room, window):
     phone = window(room[1], before=NO_STORAGE).enter("<b>__proto__")
     phone.say(HOSTILE)

@@ -62,7 +62,8 @@ export function partsOf(text, channels) {
 
 /** Remove the punctuation of the sentence from the end of a link. @param {string} word */
 function withoutPunctuation(word) {
-  const signs = word.includes("(") ? ".,;:!?'" : ".,;:!?')";
+  const unopened = ["()", "[]", "{}"].flatMap(([opening, closing]) => (word.includes(opening) ? [] : [closing]));
+  const signs = [...".,;:!?'…”’»›", ...unopened];
   let end = word.length;
   while (signs.includes(word[end - 1])) end -= 1;
   return word.slice(0, end);
