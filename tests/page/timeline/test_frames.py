@@ -104,6 +104,23 @@ def test_client_requests_are_counted_when_the_broker_receives_them(frames):
     assert (way.source, way.target, way.count, len(way.samples)) == ("clients", "broker", 2, 1)
 
 
+@pytest.mark.parametrize(
+    ("services", "kinds"),
+    [
+        (["history", "status"], ["read", "read", "read_answer"]),
+        (["history", "publish"], ["requests", "work", "replies"]),
+    ],
+)
+def test_polls_are_counted_apart_from_writes(frames, services, kinds):
+    broker = {"role": "broker", "lane": "broker", "items": tuple(Item("a", service) for service in services)}
+    events = [
+        Received(peer="clients", kind="requests", **broker),
+        Sent(peer="s1", kind="work", **broker),
+        Sent(peer="clients", kind="replies", **broker),
+    ]
+    assert [way.kind for way in frames.frame(events, 1.1).ways] == kinds
+
+
 def test_received_message_is_shown_with_its_travel_time(frames):
     (way,) = frames.frame([sent(1, time=1.0), received(1, time=1.025)], 1.1).ways
     assert way.delay == pytest.approx(0.025)

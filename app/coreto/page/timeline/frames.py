@@ -26,7 +26,7 @@ from coreto.page.timeline.described_events import DescribedEvent, with_descripti
 from coreto.page.timeline.election_explanations import ElectionExplanations, Story
 from coreto.page.timeline.measurement import Measurement
 from coreto.page.timeline.server_states import ServerStates
-from coreto.wire.services import MESSAGE_KINDS
+from coreto.wire.services import MESSAGE_KINDS, WRITES
 
 FRAME_SECONDS = 0.1
 """Seconds in one frame; more while many browsers watch a busy cluster."""
@@ -49,9 +49,11 @@ WORK_MAX = 200
 """Maximum messages of the broker that are kept, to find the request that a server refuses."""
 BEAT, BEAT_ACK = "beat", "beat_ack"
 """The kinds that frames give an append without entries, and an ack that confirms nothing new."""
+READ, READ_ANSWER = "read", "read_answer"
+"""The kinds that frames give requests and replies without a write. Clients poll any server all the time."""
 ROUTINE_KINDS = frozenset(
     {BEAT, BEAT_ACK, "ready", "heartbeat", "answer", "list", "rank", "hello", "hello_answer", "join", "subscribe"}
-    | {"ping", "pong", "following", "clock_ask", "clock_tell", "clock_adjust"}
+    | {"ping", "pong", "following", "clock_ask", "clock_tell", "clock_adjust", READ, READ_ANSWER}
 )
 """Kinds of messages that are counted, but not listed one by one."""
 
@@ -239,7 +241,8 @@ class FrameBuilder:
             sent, kind = in_flight
             self._add_delivery(sent, kind, event.time, totals)
         elif event.peer in _NON_REPORTING_SENDERS:
-            _count_message(event, totals.flow(event.peer, event.lane, event.kind))
+            kind = READ if event.kind == "requests" and _has_only_reads(event) else event.kind
+            _count_message(event, totals.flow(event.peer, event.lane, kind))
         elif event.message:
             self._early_receipts[event.message] = event.time
 
@@ -256,9 +259,15 @@ class FrameBuilder:
             self._acknowledged[event.lane] = position
         elif kind == "work":
             self._recent_work.append(event)
+            kind = READ if _has_only_reads(event) else kind
+        elif kind == "replies" and _has_only_reads(event):
+            kind = READ_ANSWER
         # Without `last`, the answers acknowledge no write.
-        elif kind == "answers" and not event.last and self._refuses_message(event):
-            totals.refused = event.time
+        elif kind == "answers" and not event.last:
+            if self._refuses_message(event):
+                totals.refused = event.time
+            else:
+                kind = READ_ANSWER
         flow = totals.ways.get((event.lane, event.peer, kind)) or totals.flow(event.lane, event.peer, kind)
         _count_message(event, flow)
         if message in self._early_receipts:
@@ -299,6 +308,11 @@ class FrameBuilder:
             takewhile(lambda message: now - self._early_receipts[message] >= REPORT_SECONDS, self._early_receipts)
         ):
             del self._early_receipts[message]
+
+
+def _has_only_reads(event: Sent | Received) -> bool:
+    services = {item.service for item in event.items}
+    return any(services) and services.isdisjoint(WRITES)
 
 
 def _count_message(event: Sent | Received, flow: MessageFlow) -> None:

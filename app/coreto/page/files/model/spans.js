@@ -28,7 +28,8 @@ export class Spans {
   /** @param {import("./types.js").Frame} frame */
   add(frame) {
     const second = Math.floor(frame.time);
-    const count = frame.ways.reduce((sum, [, , kind, messages]) => sum + (kind === "requests" ? messages : 0), 0);
+    const requests = frame.ways.filter(([, target, kind]) => kind === "requests" || (kind === "read" && target === "broker"));
+    const count = requests.reduce((sum, [, , , messages]) => sum + messages, 0);
     if (count) this.counts.set(second, (this.counts.get(second) ?? 0) + count);
     if (this.counts.size > SECONDS_MAX) this.counts.delete(Math.min(...this.counts.keys()));
     frame.told.forEach((told) => this.note(told));
