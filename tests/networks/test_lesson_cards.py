@@ -92,7 +92,7 @@ def test_failover_lesson_accepts_unplugging_the_coordinator_instead_of_killing_i
                 press(page, "n")
             expect(shown.locator(".lesson-result")).to_be_visible()
             photograph(prof, f"cable-{number + 1}")
-            press(page, "n")
+            page.click(".lesson-advance:enabled")
         assert {event["name"] for event in room.journal.events("role_ended")} == {"lab-02"}
 
     teach("three-voters", tmp_path, lesson)

@@ -291,6 +291,19 @@ const PROPERTIES = {
       return [history.frames.length, Object.keys(history.stateAt(history.first).roles)];
     }),
 
+  /** For each list of bookmarks: whether s1 is up at 100 s, in a full history in which it stopped at 150 s. */
+  bookmarked: (cases) =>
+    cases.map((bookmarks) => {
+      const history = new History();
+      const events = { 1: "role_started", 150: "role_ended" };
+      for (let time = 1; time <= 3000; time += 1) {
+        const told = events[time] ? [{ event: { event: events[time], role: "server", name: "s1", time } }] : [];
+        const frame = { number: time, time, ways: [], clocks: {}, applied: {}, told, padding: "x".repeat(9000) };
+        history.add(frame, 5e6, bookmarks);
+      }
+      return [history.stateAt(100).roles.s1.life === "up", history.frames.length < 1200];
+    }),
+
   /** For each split: the names in each of the Overview's frames. */
   seated: (cases) =>
     cases.map(({ servers, sides, columns }) =>

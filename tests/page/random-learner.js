@@ -11,7 +11,8 @@ import { LessonPlayer, isShow } from "../../app/coreto/page/files/model/lesson-p
 const { lessons, seeds } = JSON.parse(readFileSync(0, "utf-8"));
 const MOVES = 200;
 const PAGES_MAX = 100;
-const INPUTS = "onward onward onward advance advance advance predict predict back back enter help startOver giveUp";
+const INPUTS =
+  "onward onward onward advance advance advance forward predict predict back back enter help startOver giveUp";
 
 const harmOf = ({ action }, place) => (action.every(isShow) ? [] : [`card ${place}`]);
 
@@ -75,7 +76,10 @@ class World {
     const { card: place, texts, is_answered } = this.shown;
     const harm = harmOf(texts.en, place);
     assert(!is_answered, "an action is carried out twice");
-    assert(!texts.en.choices.length || ["predict", "advance", "start"].includes(this.cause), "a question is spoilt");
+    assert(
+      !texts.en.choices.length || ["predict", "advance", "forward", "start"].includes(this.cause),
+      "a question is spoilt",
+    );
     if (harm.length && !this.isDisturbed) assert.deepEqual(this.cluster, this.doneBefore(place));
     const moment = this.record([...this.cluster, ...harm]);
     const surprises = harm.length && this.isDisturbed ? [{ kind: "error" }] : [];

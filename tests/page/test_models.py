@@ -45,6 +45,10 @@ def test_timeline_drops_old_frames_over_the_size_limit_but_keeps_the_resulting_s
     assert model("trimmed", [10, 8_400]) == [[3000, ["s1"]], [1100, ["s1"]]]
 
 
+def test_full_timeline_keeps_the_moment_of_a_lesson_card_and_drops_later_frames_instead():
+    assert model("bookmarked", [[], [100]]) == [[False, True], [True, True]]
+
+
 def test_web_interface_does_not_treat_two_of_four_voters_as_a_majority():
     four = ["s1", "s2", "s3", "s4"]
     cases = [{"names": four, "voters": four, "side": four[:count]} for count in (2, 3)]

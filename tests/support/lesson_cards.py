@@ -4,6 +4,7 @@ import os
 import re
 import time
 from contextlib import contextmanager
+from itertools import pairwise
 from pathlib import Path
 
 from playwright.sync_api import Error as PlaywrightError
@@ -23,6 +24,15 @@ REFUSED = "anybody there?"
 FLOODED = {("first-chat", 3), ("partition", 0)}
 """After these cards, more is written than the chat and the Log tab keep."""
 FLOOD = 260
+LATER = Path(__file__).with_name("later.js")
+TALK_SECONDS = 20 * 60
+"""How long a teacher may talk about one result."""
+LIVE_LENSES = ("overview", "log", "election", "clocks", "network")
+LIT_LINES = """() => [...document.querySelectorAll(".stage .line.chat .reach")].map((path) =>
+    [0, path.getTotalLength()].map((length) => {
+        const { x, y } = path.getPointAtLength(length).matrixTransform(path.getScreenCTM());
+        return document.elementFromPoint(x, y).closest(".node").querySelector("b").textContent;
+    }).sort())"""
 
 
 def headline(text):
@@ -50,8 +60,37 @@ def in_chat(text):
     def check(page):
         expect(page.locator(".chat-said.pinned .chat-text")).to_have_text(text)
         expect(page.locator(".chat-said.pinned")).to_be_in_viewport(ratio=0.9)
+        boxes = page.locator(".chat-said").evaluate_all("(all) => all.map((one) => one.getBoundingClientRect())")
+        assert all(above["bottom"] <= below["top"] + 1 for above, below in pairwise(boxes))
 
     return check
+
+
+def lit_lines(page):
+    return {frozenset(ends) for ends in page.evaluate(LIT_LINES)}
+
+
+def writes_go_only_to_the_coordinator(page):
+    coordinator = page.locator(".node:has(.roof) b").inner_text()
+    assert {ends for ends in lit_lines(page) if "broker" in ends} <= {
+        frozenset(("broker", end)) for end in ("people", coordinator)
+    }
+
+
+def route_is_lit(page):
+    coordinator = page.locator(".node:has(.roof) b").inner_text()
+    assert lit_lines(page) >= {frozenset(("broker", end)) for end in ("people", coordinator)}
+    writes_go_only_to_the_coordinator(page)
+
+
+def hides(text):
+    return lambda page: expect(page.locator("main")).not_to_contain_text(re.compile(text), use_inner_text=True)
+
+
+def dial(name, *texts):
+    return lambda page: expect(page.locator(f".dial[data-server={name}] :is(.ahead, .before)")).to_have_text(
+        [re.compile(text) for text in texts]
+    )
 
 
 def is_last(page):
@@ -109,7 +148,7 @@ def shows_the_bytes_of_an_own_message(page):
 
 
 FIXED_PICTURES = {
-    ("first-chat", 0): [has(".journey", "hello!")],
+    ("first-chat", 0): [has(".journey", "hello!"), hides("of (three|3) disks")],
     ("first-chat", 2): [headline("only sending adds 1"), numbers(1, 1, 1, 1, 2, 2, 3)],
     ("first-chat", 3): [in_chat("what time is it?"), is_last],
     ("first-chat", 4): [in_chat("what time is it?"), is_before_an_earlier_one],
@@ -119,7 +158,7 @@ FIXED_PICTURES = {
     ("request-reply", 3): [holds(ana="OK", s1="m1, m1")],
     ("request-reply", 4): [has("[data-kind=repeated]", "id=7"), holds(ana="OK", s1="m1")],
     ("request-reply", 5): [shows_the_bytes_of_an_own_message],
-    ("request-reply", 6): [has(".stage", "broker")],
+    ("request-reply", 6): [route_is_lit],
     ("publish-subscribe", 0): [holds(ana="m1", bia="m1")],
     ("publish-subscribe", 1): [holds(ana="m1, m2"), has("[data-kind=dropped]", "mariana")],
     ("publish-subscribe", 2): [holds(ana="m2")],
@@ -127,11 +166,11 @@ FIXED_PICTURES = {
     ("publish-subscribe", 4): [holds(s3="s1, s2")],
     ("publish-subscribe", 5): [holds(s3="s1")],
     ("publish-subscribe", 6): [holds(s1="s2", s3="nothing")],
-    ("publish-subscribe", 7): [has(".stage .down", "proxy"), has(".lesson-stored", "✓")],
-    ("publish-subscribe", 8): [has(".health", "Healthy")],
-    ("clocks", 0): [has(".lesson-bars .right", "10:00:01")],
+    ("publish-subscribe", 7): [has(".stage .down", "proxy"), has(".lesson-stored", "✓"), route_is_lit],
+    ("publish-subscribe", 8): [hides("down"), route_is_lit],
+    ("clocks", 0): [has(".lesson-answer", "10:00:01")],
     ("clocks", 3): [headline("all are off by +")],
-    ("clocks", 4): [lambda page: expect(page.locator("main h1")).not_to_contain_text("off by")],
+    ("clocks", 4): [hides("off by"), dial("s1", r"0\.0", r"was \+(5\.0|4\.9)")],
     ("two-coordinators", 0): [
         roofs(".log-grid", "s2", "s3"),
         headline("each claim to be coordinator"),
@@ -154,14 +193,26 @@ FIXED_PICTURES = {
     ("bully", 4): coordinators_by_rule("s1", ""),
     ("bully", 6): [has(".health", "Healthy")],
     ("vector-clocks", 0): [has(".cards", "ana's 1 is less than 3, but it cannot have caused")],
-    ("vector-clocks", 1): [numbers("1,0,0", "0,0,1", "0,0,2", "0,0,3")],
+    ("vector-clocks", 1): [numbers("1,0,0", "0,0,1", "0,0,2", "0,0,3"), hides("each is larger")],
     ("vector-clocks", 2): [has(".cards .selected", "max((0,1,0), (2,0,0)) + (0,1,0) = (2,2,0)")],
     ("vector-clocks", 3): [has(".event.selected", "2,3,1"), has(".event.past >> nth=0", "1,0,0")],
     ("vector-clocks", 4): [has(".cards", "(3,0,0) and (2,3,1): each is larger in some position")],
-    ("own-client", 1): [has(".stage", "proxy")],
+    ("own-client", 1): [has(".stage", "proxy"), writes_go_only_to_the_coordinator],
     ("own-client", 2): [has(".cards .selected", "7 + 1 = 8"), has(".event.receive >> nth=-1", "max(2,7)")],
 }
 """What the tab must show after a card on any cluster, for the card's answer to be true."""
+QUESTION_PICTURES = {
+    ("first-chat", 2): [numbers(1, 1, 1, 1, 2)],
+    ("first-chat", 3): [has(".chat-heading h1", "geral"), hides("what time is it")],
+    ("request-reply", 2): [holds(s1="m1", s2="nothing")],
+    ("request-reply", 5): [has(".wire-bytes", "café"), hides("c3 a9")],
+    ("two-coordinators", 3): [has(".log-grid [data-server=s3]", "x"), hides_the_rollback],
+    ("two-coordinators", 4): [marked_on("x", "s1", "s2"), has("[data-server=s5] .number >> nth=-1", "2")],
+    ("bully", 3): [*coordinators_by_rule("s2 s3", "s2"), has("[data-rule=bully] .cut-off", "s3")],
+    ("vector-clocks", 2): [numbers("1,0,0", "2,0,0", "0,1,0")],
+    ("vector-clocks", 4): [has(".event.selected", "3,0,0"), hides("[Cc]oncurrent")],
+}
+"""The facts that stand beside a question, and the answers that do not."""
 
 
 class Run:
@@ -196,7 +247,7 @@ class Run:
             ("failover", 3): [has(".health", "No majority"), roofs(".voters")],
             ("failover", 4): refused,
             ("failover", 5): [marked_on("and now?", *self.servers)],
-            ("clocks", 1): [has(".round .liar th", "s1")],
+            ("clocks", 1): [has(".round .liar th", "s1"), headline("left s1 out")],
             ("clocks", 2): [has(".round .liar th", self.top), has(".lesson-answer", self.top)],
             ("partition", 0): [
                 marked_on("we have quorum", *self.majority, *self.learners),
@@ -256,12 +307,13 @@ class Run:
         return not self.journal.coordinators() and not self.journal.events("applied", since=self.since)
 
 
-def give_lesson(name, room, prof, students):
+def give_lesson(name, room, prof, students, *, talks_long=False):
+    """Only Page Down is pressed. `talks_long`: whether the cluster's pictures are checked again after 20 minutes."""
     with phone_for_pictures(prof, room.phones, f"eva{list(LESSONS).index(name)}") as phones:
-        _give_lesson(name, room, prof, students, phones)
+        _give_lesson(name, room, prof, students, phones, talks_long)
 
 
-def _give_lesson(name, room, prof, students, phones):
+def _give_lesson(name, room, prof, students, phones, talks_long):
     lesson = LESSONS[name]
     run = Run(room)
     page = prof.page
@@ -278,34 +330,73 @@ def _give_lesson(name, room, prof, students, phones):
         card_element = page.locator(f'[data-card="{number}"]')
         expect(card_element).to_contain_text(with_any_names(card.sentence))
         if card.choices:
-            expect(page.locator(".lesson-invitation")).to_contain_text(f"{students.count} of {students.count} voted")
-            expect(page.locator(".lesson-bar, .lesson-tally")).to_have_count(0)
+            check_question(page, card, students, QUESTION_PICTURES.get((name, number), ()))
         if card.choices or card.action:
             expect(card_element.locator(".lesson-result")).to_have_count(0)
             photograph(prof, f"{label}-{number + 1}-open", phones)
-            press(page, "Space" if card.choices else "n")
+            press(page, "PageDown")
         check_result(card_element, card, students)
         if REFUSED not in card.action and any(not line.startswith("/") for line in card.action):
             run.index = page.evaluate("coreto.page.pinned.stored.at(-1).index")
             students.write_more(students.count // 2)
         if (name, number) in FLOODED and run.servers == ["s1", "s2", "s3"]:
             flood(room.cluster, page)
-        expect(page.locator("nav [data-tab][aria-current]")).to_have_attribute("data-tab", card.lens.partition("-")[0])
+        check_tab(page, card)
         for check in run.pictures().get((name, number), ()):
             check(page)
         if card.facts and not card.moves:
             wait_until(run.truths()[name, number], f"the journal agrees with card {number + 1} of {name}", 60)
         photograph(prof, f"{label}-{number + 1}", phones)
-        expect(page.locator(".lesson-advance")).to_contain_text(
-            "Worksheet" if card is lesson.cards[-1] else "Next card"
-        )
-        press(page, "n")
-    expect(page.locator(".lesson-sheet li")).to_have_count(len(lesson.sheet))
-    expect(page.locator(".lesson-terms a")).to_have_count(len(lesson.terms))
+        if talks_long and card.lens.partition("-")[0] in LIVE_LENSES and not (card.moves or card.script):
+            with after_a_long_talk(page):
+                for check in run.pictures()[name, number]:
+                    check(page)
+        expect(page.locator(".lesson-advance")).to_contain_text("Finish" if card is lesson.cards[-1] else "Next card")
+        click_to_the_next_card(page, card)
+    click_through_the_ending(page, lesson)
     photograph(prof, f"{label}-sheet", phones)
-    prof.tap("End the lesson")
+    page.locator(".lesson-top").get_by_role("button", name="End the lesson").click()
     expect(page.locator("[data-lesson]")).to_have_count(len(LESSONS))
     wait_until(lambda: students.poll is None, "the phones have no vote", 60)
+
+
+def check_tab(page, card):
+    expect(page.locator("nav [data-tab][aria-current]")).to_have_attribute("data-tab", card.lens.partition("-")[0])
+
+
+def check_question(page, card, students, checks):
+    expect(page.locator(".lesson-invitation")).to_contain_text(f"{students.count} of {students.count} voted")
+    expect(page.locator(".lesson-tally")).to_have_count(0)
+    if card.shown:
+        expect(page.locator(":is(.lesson-card, .lesson-programs) pre").first).to_be_in_viewport()
+    else:
+        check_tab(page, card)
+    for check in checks:
+        check(page)
+
+
+def click_to_the_next_card(page, card):
+    for step in card.steps:
+        press(page, "PageDown")
+        expect(page.locator(".phases [aria-current]")).to_contain_text(step.split("*")[1].rstrip("."))
+    press(page, "PageDown")
+
+
+def click_through_the_ending(page, lesson):
+    expect(page.locator(".lesson-terms a")).to_have_count(len(lesson.terms))
+    for ending in ("summary", "challenge", "code", *["sheet"] * len(lesson.sheet)):
+        expect(page.locator(f".lesson-card.{ending} .lesson-onward:enabled")).to_be_visible()
+        page.keyboard.press("PageDown")
+    expect(page.locator(".lesson-sheet li p")).to_have_count(len(lesson.sheet))
+    expect(page.locator(".lesson-sheet li p").last).to_be_in_viewport()
+
+
+@contextmanager
+def after_a_long_talk(page):
+    """Let the tab receive 20 minutes of frames at once. Afterwards, a reload returns it to the real time."""
+    page.evaluate(LATER.read_text("utf-8"), TALK_SECONDS)
+    yield
+    page.reload()
 
 
 def with_any_names(text):
@@ -333,7 +424,7 @@ def check_result(card_element, card, students):
         answer = f"Answer {LETTERS[card.answer]}: {card.choices[card.answer]}"
         expect(card_element.locator(".lesson-answer")).to_have_text(with_any_names(answer))
         votes = list(map(str, students.votes(len(card.choices))))
-        expect(card_element.locator(".lesson-tally b, .lesson-bar b")).to_have_text(votes)
+        expect(card_element.locator(".lesson-tally b")).to_have_text(votes)
 
 
 @contextmanager

@@ -82,12 +82,12 @@ class Room:
 
 
 @contextmanager
-def lesson_room(folder, hosts=None, *, are_voters=False):
+def lesson_room(folder, hosts=None, *, are_voters=False, bots=0):
     """Yield a room. With `hosts`, this thread must be on the first one, and each further one runs a server."""
     own_server_count = 1 if are_voters else 3
     address = hosts.address("h1") if hosts else "127.0.0.1"
     flags = ("--listen", "0.0.0.0", "--advertise", address, "--servers", str(own_server_count))
-    flags += ("--journal", str(folder / "journal.jsonl"))
+    flags += ("--journal", str(folder / "journal.jsonl"), "--bots", str(bots))
     with shown_cluster(*flags) as cluster, ExitStack() as stack:
         room = Room(cluster, Journal(folder / "journal.jsonl"), own_server_count)
         cluster_flags = ("--host", address, "--base-port", cluster.broker.rpartition(":")[2], "--lang", "en")

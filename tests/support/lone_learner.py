@@ -49,7 +49,7 @@ class LoneLearner:
         self.page = window.page
         self.by_keyboard = by_keyboard
         self.looks = looks
-        self.card = self.page.locator(".lesson-alone")
+        self.card = self.page.locator(".lesson-card")
         self.problems = []
         self._name = ""
         self._screens = 0
@@ -107,7 +107,7 @@ class LoneLearner:
     def _check_that_the_note_leaves_the_card_in_place(self):
         """The note that the picture is paused may come at any moment, also between two clicks on Back."""
         with_note, without_note = self.page.evaluate("""() => {
-            const top = () => document.querySelector(".lesson-alone").getBoundingClientRect().top;
+            const top = () => document.querySelector(".lesson-card").getBoundingClientRect().top;
             const notes = [...document.querySelectorAll(".lesson-held")];
             notes.forEach((note) => note.remove());
             const plain = top();
@@ -142,7 +142,8 @@ class LoneLearner:
 
     def _predict(self, card, choice):
         if self.by_keyboard:
-            self.page.keyboard.press(LETTERS[choice].lower())
+            text = card.choices[choice]
+            self.page.keyboard.press(text if text.isdigit() else LETTERS[choice].lower())
         else:
             self.card.locator(".lesson-choice").nth(choice).click()
         reason = "You were right." if choice == card.answer else card.reasons[choice]
@@ -209,7 +210,7 @@ class LoneLearner:
         """Note what is wrong with the screen. With a folder for pictures, photograph it in each size and language."""
         self._screens += 1
         label = f"{self._name}-{self._screens:02}"
-        expect(self.page.locator(":is(.lesson-alone, .lens) [aria-busy=true]")).to_have_count(0)
+        expect(self.page.locator(":is(.lesson-card, .lens) [aria-busy=true]")).to_have_count(0)
         expect(self.page.locator(".log-card:not(:has(table))")).to_have_count(0)  # a script is being simulated
         self.window.picture(f"{label}.1280.en")
         problems = OF_A_CLASS.findall(self.page.inner_text("body"))
@@ -231,5 +232,5 @@ class LoneLearner:
     def _unreadable(self):
         return unreadable_texts(
             self.page,
-            ".chat *, .transit, .wire-lens:has(.sandbox) .wire *, .lesson-source, .lesson-alone.sheet .lesson-text",
+            ".chat *, .transit, .wire-lens:has(.sandbox) .wire *, .lesson-source, .lesson-card.sheet .lesson-text",
         )

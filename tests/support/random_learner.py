@@ -38,11 +38,11 @@ FAULTS = [
     "/heal",
 ]
 HARM = re.compile(r"/(kill|pause|partition|drop)\b(?!.* 0%)")
-IS_IDLE = """() => document.querySelector(".lesson-alone, [data-lesson]")
+IS_IDLE = """() => document.querySelector(".lesson-card, [data-lesson]")
     && !document.querySelector("[aria-busy=true], [data-lesson] .primary:disabled")
     && coreto.app.player.history.last > (coreto.page.isScript ? -1 : Date.now() / 1000 - 3)"""
 SCREEN = """() => {
-    const card = document.querySelector(".lesson-alone");
+    const card = document.querySelector(".lesson-card");
     const names = (selector) => [...document.querySelectorAll(selector)].map((one) => one.dataset.server).sort();
     const { state, tab } = coreto.page;
     return card && {

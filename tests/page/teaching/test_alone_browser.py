@@ -63,5 +63,5 @@ def test_start_screen_offers_the_first_lesson_and_later_resumes_where_the_user_s
 
         page = window(cluster.address, PROJECTOR).page
         page.click(f'.lesson-invite button:has-text("Lesson 4: {second.title} · 3/6")')
-        expect(page.locator(".lesson-alone h1")).to_have_text(second.cards[2].sentence)
+        expect(page.locator(".lesson-card h1")).to_have_text(second.cards[2].sentence)
         expect(page.locator(".voter.down")).to_have_count(1)

@@ -28,8 +28,26 @@ def test_every_lesson_card_is_covered_by_display_and_outcome_checks():
 @pytest.mark.nightly("a cluster and a class for each lesson; CI takes one lesson in test_alone_browser.py")
 @pytest.mark.parametrize("name", LESSONS)
 def test_lesson_cards_display_correctly_while_twenty_students_chat_and_vote(name, browser, tmp_path):
-    with lesson_room(tmp_path) as room, noisy_class(room.phones) as students, windows(browser) as window:
-        give_lesson(name, room, window(room.cluster.address, PROJECTOR), students)
+    with lesson_room(tmp_path, bots=2) as room, noisy_class(room.phones) as students, windows(browser) as window:
+        prof = window(room.cluster.address, PROJECTOR)
+        prof.page.wait_for_function(
+            "() => coreto.app.player.history.writes.all.some(({ entry }) => entry.user === 'bot1')"
+        )
+        give_lesson(name, room, prof, students, talks_long=True)
+
+
+def test_phones_do_not_show_the_answer_to_a_vote_and_forget_an_outage_that_is_over(browser):
+    with taught_cluster() as (cluster, address), windows(browser) as window:
+        prof, phone, latecomer = window(cluster.address, PROJECTOR), window(address).enter("ana"), window(address)
+        assert "error" not in cluster.run("/kill s2,s3")
+        status = phone.page.locator(".pill")
+        for card, texts in ((2, ["No majority"]), (3, []), (5, ["No majority"])):  # the vote is on card 4
+            prof.page.evaluate("(card) => coreto.app.link.post('present', { lesson: 'failover', card })", card)
+            expect(status).to_have_text(texts)
+        latecomer.try_name("davi")
+        expect(latecomer.page.locator(".chat-notice")).to_contain_text("majority")
+        assert "error" not in cluster.run("/restart s2,s3")
+        expect(latecomer.page.locator(".chat-notice")).to_have_count(0)
 
 
 @pytest.mark.nightly("a variant of one card, on a cluster of its own")

@@ -71,8 +71,8 @@ def test_lesson_saved_in_notepad_can_be_uploaded_and_its_votes_exported_as_csv(b
         expect(page.locator(".lesson-invitation")).to_contain_text("2 of 2 voted")
         expect(page.locator(".health")).to_contain_text("No majority")
         assert accessibility_problems(page) == accessibility_problems(ana.page) == []
-        page.get_by_role("button", name="Run the experiment").click()
-        expect(page.locator(".lesson-band")).to_contain_text("Um não é maioria, e 2 * 1 < 3.")
+        page.get_by_role("button", name="Run it").click()
+        expect(page.locator(".lesson-card")).to_contain_text("Um não é maioria, e 2 * 1 < 3.")
         expect(page.locator(".lesson-tally b")).to_have_text(["1", "1"])
         expect(page.locator("main h1")).to_contain_text("“e aí?” was refused")
         expect(ana.page.locator(".poll-result.right")).to_contain_text(f"{QUESTION} Answer B")
@@ -80,8 +80,6 @@ def test_lesson_saved_in_notepad_can_be_uploaded_and_its_votes_exported_as_csv(b
         assert [one.page.locator("img").count() for one in (prof, ana, nameless)] == [0, 0, 0]
         assert accessibility_problems(ana.page) == accessibility_problems(nameless.page) == []
         ana.picture("own-phone")
-        prof.tap("Show the card 2/2")
-        expect(page.locator(".lesson-bar b")).to_have_text(["1", "1"])
         prof.picture("own-bars")
         prof.tap("End the lesson")
         expect(ana.page.locator(".poll, .poll-result")).to_have_count(0)

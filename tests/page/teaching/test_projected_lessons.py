@@ -71,7 +71,7 @@ def questions(page, folder, *, has_phones, lesson_count=None):
 def test_projected_questions_show_all_choices_and_hide_the_cluster_health(
     browser, tmp_path, screen, lesson_count, has_phones
 ):
-    choices = ".lesson-bars li" if has_phones else ".lesson-choice"
+    choices = ".lesson-choice"
     clipped = {}
     with replaying_tab(browser, screen, device_scale_factor=0.25) as page:
         for name, card in questions(page, tmp_path, has_phones=has_phones, lesson_count=lesson_count):
@@ -83,6 +83,17 @@ def test_projected_questions_show_all_choices_and_hide_the_cluster_health(
             show_card(page, tmp_path, "partition", index, has_phones=has_phones)
             show(page, "log")
             expect(page.locator(".health.bad")).to_be_visible(visible=not prepares_question)
+
+
+@pytest.mark.parametrize(("key", "choice"), [("3", "3"), ("4", "4"), ("2", "2"), ("1", "3"), ("c", "4")])
+def test_digit_that_is_a_choice_picks_that_choice(browser, tmp_path, key, choice):
+    with replaying_tab(browser, CLASSROOM, device_scale_factor=0.25) as page:
+        next(situations(page, "three"))
+        show_card(page, tmp_path, "first-chat", 2, has_phones=False)
+        expect(page.locator(".lesson-choice:enabled span")).to_have_text(["3", "2", "4"])
+        page.evaluate("() => { coreto.app.link.post = () => new Promise(() => {}); }")  # the card stays open
+        page.keyboard.press(key)
+        expect(page.locator(".lesson-choice[aria-pressed=true] span")).to_have_text(choice)
 
 
 def test_links_beside_a_lesson_do_not_truncate_its_title(browser):

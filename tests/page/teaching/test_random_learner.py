@@ -52,7 +52,7 @@ def test_lesson_opens_from_a_url_and_its_challenge_can_be_solved_from_a_terminal
     with windows(browser) as window, Client(cluster.broker) as terminal:
         learner = LoneLearner(window(f"{cluster.address}&lesson=bully", PROJECTOR), by_keyboard=False)
         page = learner.page
-        expect(page.locator(".lesson-alone.asking")).to_contain_text("Bully")
+        expect(page.locator(".lesson-card.asking")).to_contain_text("Bully")
         learner.activate(learner.button("End the lesson"))
         page.click(".own button.primary")
         learner.go_on("Finish")

@@ -17,6 +17,8 @@ import { conditionTexts } from "./texts/conditions.js";
 let contact = "yes";
 /** @type {import("./cards/types.js").Poll | null} */
 let poll = null;
+/** Whether the lesson's card sets the scene for a question. */
+let isPrelude = false;
 let isDue = false;
 
 /** Draw once, after everything that the current event changes. */
@@ -37,6 +39,7 @@ function draw() {
 function onLine(line) {
   talk.hear(line);
   if ("poll" in line) poll = line.poll;
+  if ("prelude" in line) isPrelude = line.prelude;
   draw();
 }
 
@@ -63,11 +66,12 @@ function Phone() {
   const health = contact === "yes" ? talk.lobby.condition : "silent";
   const [colour, sign] = CONDITION_LOOKS[health];
   const status = useMemo(() => html`<span class="pill ${colour}" role="status"><${Icon} name=${sign} />${conditionTexts()[health]}</span>`, [health, words]);
+  const givesAnswerAway = contact === "yes" && colour === "bad" && (isPrelude || (poll?.answer === null && !poll.is_void));
   const tools = useMemo(() => html`<${Tools} />`, [words]);
   return html`<main class="phone">
     ${contact !== "yes" && html`<p class="notice bad" role="alert">${words.errors[contact === "no" ? "no_contact" : "no_key"]}</p>`}
     ${poll && html`<${Ballot} key=${poll.round} poll=${poll} post=${talk.post} />`}
-    ${(talk.user || contact !== "refused") && html`<${Chat} talk=${talk} status=${status} tools=${tools} />`}
+    ${(talk.user || contact !== "refused") && html`<${Chat} talk=${talk} status=${!givesAnswerAway && status} tools=${tools} />`}
     <${Announcer} talk=${talk} />
   </main>`;
 }

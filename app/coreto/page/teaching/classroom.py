@@ -226,10 +226,18 @@ class Classroom(ServerPart):
 
     def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
         if call.access_level == "chat":
-            return lines_on_change("poll", lambda: self._phone_poll)
+            prelude_changes = lines_on_change("prelude", self._is_prelude)
+            poll_changes = lines_on_change("poll", lambda: self._phone_poll)
+            return (prelude + poll for prelude, poll in zip(prelude_changes, poll_changes, strict=True))
         lesson_changes = lines_on_change("lesson", self._current_lesson)
         card_changes = lines_on_change("card", lambda: self._projector_data)
         return (lesson + card for lesson, card in zip(lesson_changes, card_changes, strict=True))
+
+    def _is_prelude(self) -> bool:
+        """Whether the card sets the scene for a question, which the status on a phone must not answer."""
+        lesson = self._current_lesson()
+        cards = lesson["en"].cards[self._current.card :] if lesson else ()
+        return len(cards) > 1 and not cards[0].choices and bool(cards[1].choices)
 
     def _current_lesson(self) -> dict[str, Lesson] | None:
         presentation = self._presentations.get(self._current.lesson)

@@ -54,6 +54,7 @@ export async function write(line, channel = HOME) {
   const text = line.replace(/^\/\//, "/");
   await until(isOutcomeCertain);
   const { error, code, index = 0 } = await talk.write(channel, text);
+  talk.outbox.drop((one) => one.state === "failed" && one.text === text); // the card reports it, and the chat need not
   if (index) await until(() => isReported(clusterNow(), index));
   return { text, code: error ? code || "unknown" : "", index, user: talk.user };
 }

@@ -1,4 +1,4 @@
-// The pages after the last card, for somebody alone: what was learned, the challenge, the code, and questions.
+// The pages after the last card: what was learned, the challenge, the code, and questions.
 
 import { Icon } from "../base/icons.js";
 import { unbroken } from "../base/unbroken.js";
@@ -12,7 +12,7 @@ import { Sheet, Terms, failureOf } from "./card.js";
 import { followingLesson, goOn } from "./guiding.js";
 import { player } from "./learner.js";
 import { marked } from "./marked.js";
-import { challengeNow, presenter, send } from "./presenter.js";
+import { challengeNow, mayPresent, presenter, send } from "./presenter.js";
 
 /** @typedef {import("./types.js").Lesson} Lesson */
 /** @typedef {import("./types.js").Card} Card */
@@ -84,7 +84,7 @@ function Challenge({ card }) {
   if (attempt.isSolved) {
     return html`${task}<${TypedLines} /><p class="lesson-verdict right" role="status"><b><${Icon} name="ok" /> ${texts.solved}</b></p><p>${marked(card.result)}</p>`;
   }
-  const showsCommands = !attempt.objections && !attempt.help && attempt.reply.length < 2;
+  const showsCommands = !page.isLarge && !attempt.objections && !attempt.help && attempt.reply.length < 2;
   const form = html`<${Commands} isOpen=${showsCommands} /><form class="row" onSubmit=${submit}>
     <input aria-label=${texts.line} placeholder=${texts.line} maxlength=${LINE_CHARACTERS_MAX} autocomplete="off" autocapitalize="none" spellcheck=${false} />
     <button disabled=${presenter.isWorking}>${texts.send}</button></form>${!showsCommands && attempt.help < 2 && html`<${TypedLines} />`}`;
@@ -112,14 +112,14 @@ export function EndingPage({ lesson }) {
     challenge: () => card && html`<${Challenge} card=${card} />`,
     code: () => lesson.code && html`<${Code} code=${lesson.code} />`,
     sheet: () =>
-      html`<${PuzzlesOf} lesson=${lesson.name} /><${ExercisesOf} lesson=${lesson.name} /><${Sheet} lesson=${lesson} />`,
+      html`<${Sheet} lesson=${lesson} /><${PuzzlesOf} lesson=${lesson.name} /><${ExercisesOf} lesson=${lesson.name} />`,
     onward: () =>
       html`<ul class="lesson-summary">${lesson.onward.map((text) => html`<li>→ <span>${marked(text)}</span></li>`)}</ul>`,
   };
   const title = ending === "sheet" && !lesson.sheet.length ? lessonTexts().over : texts.endings[ending];
   return html`<div class="lesson-text" tabindex="0" role="group" aria-labelledby="lesson-question" key=${[ending, page.tab === "learn"].join()}>
       <h1 id="lesson-question">${title}</h1>${pages[ending]()}</div>
-    <div class="lesson-buttons">
+    <div class="lesson-buttons" hidden=${!mayPresent()}>
       <button class="primary lesson-onward" disabled=${presenter.isWorking} aria-busy=${presenter.isWorking} onClick=${goOn}>
         <kbd>${lessonTexts().space}</kbd>${nextLabel}</button>
       ${isTrying && html`<button class="lesson-skip" disabled=${presenter.isWorking} onClick=${() => send("giveUp")}>${texts.skip}</button>`}</div>`;

@@ -1,4 +1,5 @@
-// A card for somebody alone: explanation, question and answer in one column, beside the lens or under Learn.
+// A card: question and answer in one column, beside the lens or under Learn. Somebody alone predicts on the card and
+// reads its explanations. A class votes on phones, and hears the explanations from the teacher.
 
 import { Icon } from "../base/icons.js";
 import { html } from "../base/view.js";
@@ -6,13 +7,13 @@ import { page } from "../frame/app.js";
 import { ballotTexts, letterOf } from "../texts/ballot.js";
 import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
-import { Action, DetailsButton, Result } from "./card.js";
+import { Action, DetailsButton, Result, Voting } from "./card.js";
 import { EndingPage } from "./ending.js";
 import { goOn, isAsking, isPrelude } from "./guiding.js";
-import { learner, player } from "./learner.js";
-import { listing } from "./listing.js";
+import { isAlone, learner, player } from "./learner.js";
+import { listing, saveVotes } from "./listing.js";
 import { marked } from "./marked.js";
-import { advance, back, leave, send, skip } from "./presenter.js";
+import { advance, back, leave, mayPresent, send, skip } from "./presenter.js";
 import { cardNow, isOpen, isSurprised, lessonNow, mustWait, presenter } from "./presenter.js";
 
 /** @typedef {import("./types.js").Card} Card */
@@ -22,7 +23,7 @@ import { cardNow, isOpen, isSurprised, lessonNow, mustWait, presenter } from "./
 function Choices({ card, mine }) {
   /** @param {string} text @param {number} choiceIndex */
   const choice = (text, choiceIndex) =>
-    html`<li><button class="lesson-choice" aria-pressed=${presenter.isWorking && choiceIndex === mine} disabled=${presenter.isWorking || mustWait()} onClick=${() => send("predict", choiceIndex)}>
+    html`<li><button class="lesson-choice" aria-pressed=${presenter.isWorking && choiceIndex === mine} disabled=${!isAlone() || presenter.isWorking || mustWait()} onClick=${() => send("predict", choiceIndex)}>
       <kbd>${letterOf(choiceIndex)}</kbd><span>${marked(text)}</span></button></li>`;
   return html`<ol class="lesson-choices" aria-label=${learnerTexts().predict}>${card.choices.map(choice)}</ol>`;
 }
@@ -43,10 +44,10 @@ function Answered({ card, shown }) {
     const { answer, choices, steps } = card;
     return html`${answer !== null && html`<p class="lesson-answer ok">${ballotTexts().answer(letterOf(answer))} ${marked(choices[answer])}</p>`}
       <p class="soft">${learnerTexts().step(player.notes.step, steps.length)}</p>
-      <p class="lesson-step" role="status">${marked(steps[player.notes.step - 1])}</p>`;
+      ${isAlone() && html`<p class="lesson-step" role="status">${marked(steps[player.notes.step - 1])}</p>`}`;
   }
   return html`<${Prediction} card=${card} mine=${player.notes.predictions[shown.card]} /><${Result} card=${card} shown=${shown} />
-    ${card.why && html`<p class="lesson-more">${marked(card.why)}</p>`}`;
+    ${isAlone() && card.why && html`<p class="lesson-more">${marked(card.why)}</p>`}`;
 }
 
 /** @param {{ card: Card, isLast: boolean }} props */
@@ -57,14 +58,15 @@ function Buttons({ card, isLast }) {
   let label = isLast ? aloneTexts.toEnding : texts.next;
   if (isSurprised()) label = texts.again;
   if (isOpen()) label = card.action.length ? texts.doIt : texts.showAnswer;
-  if (isAsking()) label = aloneTexts.justShow;
+  if (isAsking() && isAlone()) label = aloneTexts.justShow;
   if (isOpen() && isWorking) label = texts.working;
-  const isMain = !isAsking() && !player.hasMoreSteps;
+  const isMain = !(isAsking() && isAlone()) && !player.hasMoreSteps;
+  const maySkip = isSurprised() || mustWait() || (isOpen() && !isAlone());
   const space = html`<kbd>${texts.space}</kbd>`;
   return html`<div class="lesson-buttons">
     ${player.hasMoreSteps && html`<button class="primary lesson-onward" onClick=${goOn}>${space}${player.notes.step ? aloneTexts.nextStep : aloneTexts.firstStep}</button>`}
     <button class="lesson-advance ${isMain ? "primary" : ""}" disabled=${mustWait() || isWorking} aria-busy=${isWorking} onClick=${advance}>${isMain && space}${label}</button>
-    ${(isSurprised() || mustWait()) && html`<button class="lesson-skip" onClick=${skip}>${texts.skip}</button>`}</div>`;
+    ${maySkip && html`<button class="lesson-skip" onClick=${skip}>${texts.skip}</button>`}</div>`;
 }
 
 /** It scrolls by itself if a question leaves it too little room. @param {{ card: Card }} props */
@@ -78,12 +80,13 @@ function Explanation({ card }) {
 function Body({ card, shown, isLast }) {
   const showsExplanation = isOpen() || page.tab === "learn" || (!card.choices.length && !player.notes.step);
   return html`<div class="lesson-text" tabindex="0" role="group" aria-labelledby="lesson-question" key=${[shown.card, isOpen(), player.notes.step].join()}>
-      ${showsExplanation && html`<${Explanation} card=${card} />`}
+      ${isAlone() && showsExplanation && html`<${Explanation} card=${card} />`}
       <h1 id="lesson-question">${marked(card.sentence)}</h1>
       ${card.shown && page.tab === "learn" && html`<pre tabindex="0"><code>${card.shown}</code></pre>`}
       ${isAsking() && html`<${Choices} card=${card} mine=${player.notes.predictions[shown.card]} />`}
-      ${isOpen() ? (!isAsking() || mustWait()) && html`<${Action} card=${card} label=${learnerTexts().willType} />` : html`<${Answered} card=${card} shown=${shown} />`}
-    </div><${Buttons} key=${player.notes.place} card=${card} isLast=${isLast} />`;
+      ${isOpen() ? (!isAsking() || mustWait()) && html`<${Action} card=${card} />` : html`<${Answered} card=${card} shown=${shown} />`}
+      ${!isAlone() && html`<${Voting} card=${card} shown=${shown} />`}
+    </div>${mayPresent() && html`<${Buttons} key=${player.notes.place} card=${card} isLast=${isLast} />`}`;
 }
 
 export function LearnerCard() {
@@ -99,6 +102,7 @@ export function LearnerCard() {
   const title = [lessonNumber > 0 && aloneTexts.lesson(lessonNumber), ...titleParts].filter(Boolean).join(" · ");
   const classNames = [
     isBeside && "beside",
+    !isAlone() && "in-class",
     !learner.hasDetails && "lesson-focus",
     isOpen() && "open",
     isAsking() && "asking",
@@ -109,11 +113,14 @@ export function LearnerCard() {
   const body = card
     ? html`<${Body} card=${card} shown=${shown} isLast=${shown.card + 1 === lesson.cards.length} />`
     : html`<${EndingPage} lesson=${lesson} />`;
-  return html`<section class="lesson-card lesson-alone ${classNames.filter(Boolean).join(" ")}" aria-label=${lesson.title} data-card=${shown.card} data-lens=${(card ?? lesson.challenge)?.lens}>
+  const hasVotes = !isAlone() && !isBeside && !card && lesson.cards.some(({ choices }) => choices.length);
+  const controls = html`${hasVotes && html`<button onClick=${() => saveVotes(lesson.name)}>${texts.saveVotes}</button>`}
+    <button disabled=${!(shown.card || player.notes.step) || presenter.isWorking} onClick=${back}>${texts.back}</button>
+    <button aria-label=${texts.end} title=${texts.end} onClick=${leave}>✕</button>`;
+  return html`<section class="lesson-card ${classNames.filter(Boolean).join(" ")}" aria-label=${lesson.title} data-card=${shown.card} data-lens=${(card ?? lesson.challenge)?.lens}>
     <p class="row lesson-top"><span class="soft">${marked(title)}</span><span class="end row">
       ${isBeside && html`<${DetailsButton} />`}
-      <button disabled=${!(shown.card || player.notes.step) || presenter.isWorking} onClick=${back}>${texts.back}</button>
-      <button aria-label=${texts.end} title=${texts.end} onClick=${leave}>✕</button></span></p>
+      ${mayPresent() && controls}</span></p>
     ${player.isResuming ? html`<h1 role="status" aria-busy="true">${aloneTexts.resuming}</h1>` : body}
   </section>`;
 }

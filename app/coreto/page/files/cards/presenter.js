@@ -84,7 +84,8 @@ function refresh() {
   displayed.picture = shown
     ? JSON.stringify([notes.began, notes.place, notes.ending, notes.attempt.began, picture])
     : "";
-  page.isGuided = Boolean(shown) && player.isAlone;
+  page.isGuided = Boolean(shown);
+  page.lessonMoments = shown ? [shown, ...shown.results].map(({ moment }) => moment) : [];
   // The learner's terminal may cover the browser, and what she types there counts.
   app.link.staysOpen = player.isBusy || player.phase === "trying";
   if (displayed.messages !== previous.messages) pin(messages);
@@ -120,6 +121,7 @@ export function hear(line) {
     const { place, began } = player.notes;
     if (line.card && !player.shown && !player.isBusy) rejoin(line.card);
     player.follow(line.card);
+    if (page.right !== "teach") player.notes.ending = "sheet"; // a screen that only watches cannot turn pages
     if (player.notes.place !== place) learner.hasDetails = false;
     if (player.notes.began !== began) presenter.isPreparing = player.isBusy;
   }
@@ -191,7 +193,7 @@ function carryOut(effect) {
 /** Give the player an input, and carry out what follows from it. @param {string} input @param {unknown} [value] */
 export async function send(input, value) {
   if (!mayPresent() || (presenter.isLoading && input !== "leave")) return;
-  if (["advance", "onward", "predict"].includes(input) && mustWait()) return;
+  if (["advance", "onward", "forward", "predict"].includes(input) && mustWait()) return;
   let effect = player.take(input, value);
   for (refresh(); effect; refresh()) {
     try {

@@ -1,4 +1,4 @@
-// Puts the lessons into the frame: on the path under Learn, as a band above the lenses for a class, and beside them for somebody alone.
+// Puts the lessons into the frame: on the path under Learn, and beside the lenses.
 
 import { html, useEffect, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
@@ -6,18 +6,19 @@ import { addKey, addLearnSection, addListener, addPanel } from "../frame/registr
 import { messageWatchers } from "../frame/stream.js";
 import { ExerciseShortcuts, ExercisesOf } from "../learn/exercises.js";
 import { Steps } from "../learn/steps.js";
+import { hasSeveralMachines } from "../model/machines.js";
 import { PuzzleShortcuts, PuzzlesOf } from "../puzzles/offers.js";
 import { language } from "../texts/catalogue.js";
 import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
-import { Band, LargeCard, Terms } from "./card.js";
+import { Terms } from "./card.js";
 import { bookmark, ignoreSecondClicks, takeKey } from "./guiding.js";
 import { LearnerCard } from "./learner-card.js";
 import { isAlone, learner, player } from "./learner.js";
 import { addLesson, listing, loadLessons, saveVotes } from "./listing.js";
 import { marked } from "./marked.js";
 import { PlanLink } from "./plan-link.js";
-import { advance, back, hear, isElsewhere, lessonNow, mayPresent, presenter, start } from "./presenter.js";
+import { hear, isElsewhere, lessonNow, mayPresent, presenter, start } from "./presenter.js";
 import { isForgotten, keepMoment } from "./scene.js";
 import "./way-in.js";
 
@@ -101,32 +102,21 @@ const hasLessons = () => page.isLive && page.state.source.hasChat;
 const isPresented = () => Boolean(presenter.shown) && !isElsewhere();
 const isOnLens = () => isPresented() && page.tab !== "learn";
 const isHeld = () => isOnLens() && page.tab !== "chat" && !app.player.live && app.player.at === page.cardMoment;
-const hasNote = () => isPresented() && isAlone() && !presenter.isWorking && (isHeld() || isForgotten());
+const hasNote = () => isPresented() && !presenter.isWorking && (isHeld() || isForgotten());
 
 function Lessons() {
   if (!hasLessons()) return null;
-  if (!lessonNow()) return html`<${LessonList} />`;
-  return html`<${isAlone() ? LearnerCard : LargeCard} />`;
+  return html`<${lessonNow() ? LearnerCard : LessonList} />`;
 }
 
 addLearnSection({ order: 10, View: Lessons });
 addLearnSection({ order: 20, View: OwnLessons });
-addPanel({ name: "card", place: "top", isShown: () => isOnLens() && !isAlone(), View: Band });
-addPanel({ name: "learner", place: "side", isShown: () => isOnLens() && isAlone(), View: LearnerCard });
+addPanel({ name: "learner", place: "side", isShown: isOnLens, View: LearnerCard });
 addPanel({ name: "held", place: "top", isShown: hasNote, View: HeldNote });
 
 addListener(hear);
-// The details include the fault keys, whose effect must be seen.
-messageWatchers.push(() => isPresented() && isAlone() && !learner.hasDetails && keepMoment());
+/** The details include the fault keys, and in a lab a student may pull a cable for a card. Both effects must be seen. */
+const staysLive = () => learner.hasDetails || (player.isOpen && hasSeveralMachines(page.state));
+messageWatchers.push(() => isPresented() && !staysLive() && keepMoment());
 ignoreSecondClicks();
-
-// On a lens, Space belongs to the lens's steps. A presenter's remote control sends Page Down and Page Up.
-addKey((key) => {
-  if (!isPresented() || !mayPresent()) return false;
-  if (isAlone()) return takeKey(key);
-  const hasSteps = page.tab !== "learn" && !page.isScript;
-  if (key === "n" || (key === " " && !hasSteps) || (key === "pagedown" && !page.walk)) advance();
-  else if (key === "pageup" && !page.walk) back();
-  else return false;
-  return true;
-});
+addKey((key) => isPresented() && mayPresent() && takeKey(key));

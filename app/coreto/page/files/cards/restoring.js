@@ -16,7 +16,7 @@ const ROUNDS_MAX = 3; // Berkeley's algorithm may turn a clock at the same momen
 export function clockShifts() {
   const history = clusterHistory();
   const state = clusterNow();
-  if (!player.isAlone || hasSeveralMachines(state)) return shiftsSince(history, player.shown?.began ?? history.last);
+  if (hasSeveralMachines(state)) return shiftsSince(history, player.shown?.began ?? history.last);
   return servers(state)
     .filter(isPresent)
     .flatMap(({ name, ahead }) => (ahead === null ? [] : [{ name, seconds: ahead }]));

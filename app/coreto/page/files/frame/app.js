@@ -60,7 +60,11 @@ export const page = {
   pinned: null,
   /** The moment at which the picture of a card was last held. */
   cardMoment: 0,
-  /** Whether a lesson leads somebody alone, so that the lenses leave out what the bots write. */
+  /** The moments that the lesson's cards are about. @type {number[]} */
+  lessonMoments: [],
+  /** When the action of the card whose result is shown began, or 0. */
+  cardActed: 0,
+  /** Whether a lesson is presented, so that the lenses leave out what the bots write. */
   isGuided: false,
   /** Whether the letters are large, for a projector. */
   isLarge: false,

@@ -35,7 +35,8 @@ function greet({ right, live, play, show }) {
 
 /** @param {import("../model/types.js").Frame} frame */
 function takeFrame(frame) {
-  if (!clusterPlayer.history.add(frame, page.recording ? Infinity : LIVE_BYTES_MAX)) return;
+  const bookmarks = page.isGuided ? [page.cardMoment, ...page.lessonMoments] : [];
+  if (!clusterPlayer.history.add(frame, page.recording ? Infinity : LIVE_BYTES_MAX, bookmarks)) return;
   if (frame.number === page.recording?.frames) openChapter(page.recording.opening);
   else if (page.isLive && app.player === clusterPlayer && app.player.live) messageWatchers.forEach((watcher) => watcher(messagesOf(frame)));
 }

@@ -50,7 +50,7 @@ function Arrow({ step: { source, target, kind, arrives }, look }) {
   let colour = kind === "OK" ? "ok" : "act";
   if (!arrives) colour = "lost bad";
   return html`<li class="${to > from ? "forward" : "backward"} ${colour} ${look}" style=${style}>
-    <b><span class="unseen">${source} → ${target}: </span>${kind}${!arrives && ` (${texts.lost})`}</b></li>`;
+    <b><span class="unseen">${source} → ${target}: </span>${kind}${!arrives && html`<span class="fate"> (${texts.lost})</span>`}</b></li>`;
 }
 
 /** A sequence diagram: time runs downwards. @param {{ played: Played, count: number }} props `count`: the steps to show, or 0 for all */

@@ -39,6 +39,12 @@ const dialsNow = () => servers(page.state).flatMap((role) => (role.ahead === nul
 /** @param {Clock} clock */
 const wasMoved = ({ correction }) => Math.abs(correction ?? 0) > NOTABLE_SECONDS;
 
+/** Where a clock stood before a lesson's card turned it. @param {{ name: string, ahead: number }} dial */
+function beforeCard({ name, ahead }) {
+  const earlier = page.cardActed ? (app.player.history.stateAt(page.cardActed).roles[name]?.ahead ?? ahead) : ahead;
+  return Math.abs(earlier - ahead) > NARROW_SECONDS ? earlier : undefined;
+}
+
 function whyNoRound() {
   const { history, at } = app.player;
   const lastRoundAt = history.rounds.findLast(({ time }) => time <= at)?.time ?? 0;
@@ -77,7 +83,8 @@ function Picture({ real, round, phase }) {
     return which && clock && which.ahead + (clock.offset ?? 0);
   };
   if (!round || !real || phase === OVER) {
-    const now = dialsNow().map((dial) => ({ ...dial, before: before(real, dial.name) }));
+    const isCorrected = real?.clocks.some(wasMoved);
+    const now = dialsNow().map((dial) => ({ ...dial, before: isCorrected ? before(real, dial.name) : beforeCard(dial) }));
     const stopped = stoppedServers();
     const seconds = real ? Math.max(0, Math.floor(app.player.at - real.time)) : 0;
     const age = real && html` <span class="round-age ${seconds > FRESH_SECONDS ? "warn strong" : "soft"}">${words.round(real.number)}, ${words.ago(seconds)}</span>`;

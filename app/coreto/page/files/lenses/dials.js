@@ -15,6 +15,7 @@ const SCALE_MAX = 1.6;
 const AXIS = 6.5;
 const BESIDE = 12; // a dial with this much room has its label beside it
 const SLOT_MIN = 4.7;
+const WAS_SLOT_MIN = 7; // for a label such as "was +5.00 s"
 const LABEL_GAP = 0.8;
 const DEGREES_PER_SECOND = 6;
 const DEGREES_MAX = 170;
@@ -49,6 +50,7 @@ function Face({ dial, x, slot, spot }) {
       <text class=${isBeside ? "name" : "strong"} x=${left} y=${top}>${dial.name}</text>
       <text class="ahead" x=${left} y=${top + 1.25}>${short(dial.ahead)}</text>
       ${dial.before !== undefined && isBeside && html`<text class="before" x=${left} y=${top + 2.4}>${clockTexts().was} ${short(dial.before)}</text>`}
+      ${dial.before !== undefined && !isBeside && slot >= WAS_SLOT_MIN && html`<text class="before above" x=${left} y=${top - 1.3}>${clockTexts().was} ${short(dial.before)}</text>`}
       ${dial.isLiar && isBeside && html`<text class="strong" x=${left} y=${top + 2.4}>${clockTexts().liar}</text>`}
     </g>
     ${dial.hasRoof && html`<path fill="var(--roof)" d=${ROOF} transform=${isBeside ? `translate(${left} ${top - 2.15}) scale(0.012 0.016)` : `translate(${x + widthOf(dial.name, 650) / 2 + 0.2} 0.2) scale(0.007 0.014)`} />`}

@@ -56,7 +56,9 @@ export function latestMessage() {
     .until(app.player.at)
     .slice(-60)
     .filter(({ entry, isLate }) => isMessage(entry) && !isLate);
-  return (cardEntry && writes.wayOf(cardEntry)) || (messages.findLast(({ entry }) => !isBot(entry)) ?? messages.at(-1));
+  // The reports from which `wayOf` works are forgotten long before the write.
+  const cardWrite = cardEntry && (writes.wayOf(cardEntry) ?? writes.all.find(({ entry }) => entry === cardEntry));
+  return cardWrite || (messages.findLast(({ entry }) => !isBot(entry)) ?? messages.at(-1));
 }
 
 /** The steps of the latest message. */

@@ -21,6 +21,7 @@ const FRAME_BYTES = 1500; // a frame's fixed cost, including its share of the ke
 const OBJECT_FACTOR = 4; // objects take this many times the memory of their JSON
 const FRAMES_OPEN = 600; // older frames are kept as text, which needs a quarter of the memory
 const LATE_FRAMES = 3; // an event may be reported this many frames after its time
+const BOOKMARK_SECONDS = { before: 30, after: 5 }; // the frames around a bookmark, such as a card's whole election
 const DELIVERIES_MAX = 20_000;
 const REFUSALS_MAX = 500;
 const STORIES_MAX = 500;
@@ -93,8 +94,13 @@ export class History {
     return this.frames.at(-1)?.time ?? 0;
   }
 
-  /** Store a frame; return false if it is already known. @param {Frame} frame @param {number} bytesMax */
-  add(frame, bytesMax = Infinity) {
+  /**
+   * Store a frame; return false if it is already known.
+   * @param {Frame} frame
+   * @param {number} bytesMax
+   * @param {number[]} bookmarks moments to forget last: a busy class fills the memory while the teacher talks about one
+   */
+  add(frame, bytesMax = Infinity, bookmarks = []) {
     if (frame.number <= (this.frames.at(-1)?.number ?? 0)) return false;
     const closing = this.frames.length - FRAMES_OPEN;
     if (closing >= 0) this.#pack(closing);
@@ -113,7 +119,7 @@ export class History {
     for (const story of frame.stories ?? []) this.#addStory(story);
     if (this.deliveries.length > DELIVERIES_MAX) this.deliveries.splice(0, DELIVERIES_MAX / 10);
     if (this.frames.length > FRAMES_MAX) this.#forget(FRAMES_MAX / 10);
-    while (this.#packedBytes > bytesMax) this.#forget(KEEP_EVERY);
+    while (this.#packedBytes > bytesMax) this.#forget(KEEP_EVERY, this.#oldestUnmarked(bookmarks));
     return true;
   }
 
@@ -136,12 +142,22 @@ export class History {
     this.stories = [...others, story].slice(-STORIES_MAX);
   }
 
-  /** @param {number} count */
-  #forget(count) {
-    const forgotten = this.frames.splice(0, count);
+  /** Where the oldest run of packed frames without a bookmark begins; 0 if all have one. @param {number[]} bookmarks */
+  #oldestUnmarked(bookmarks) {
+    for (let place = 0; place + KEEP_EVERY <= this.frames.length - FRAMES_OPEN; place += KEEP_EVERY) {
+      const { time } = this.frames[place];
+      if (!bookmarks.some((moment) => time > moment - BOOKMARK_SECONDS.before && time < moment + BOOKMARK_SECONDS.after)) return place;
+    }
+    return 0;
+  }
+
+  /** Each run of 50 frames has its own kept state, so one can go from the middle too. @param {number} count */
+  #forget(count, place = 0) {
+    const forgotten = this.frames.splice(place, count);
     for (const frame of forgotten) if ("bytes" in frame) this.#packedBytes -= frame.bytes;
-    this.told.splice(0, forgotten.flatMap((frame) => frame.told).length);
-    this.kept.splice(0, count / KEEP_EVERY);
+    const oldestTold = this.frames.find(({ told }) => told.length)?.told[0];
+    this.told.splice(0, oldestTold ? this.told.indexOf(oldestTold) : this.told.length);
+    this.kept.splice(place / KEEP_EVERY, count / KEEP_EVERY);
     this.rounds = this.rounds.filter(({ time }) => time >= this.first);
     this.cursor = { place: -1, state: NOTHING };
   }

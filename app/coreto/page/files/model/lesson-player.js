@@ -55,6 +55,7 @@ export class LessonPlayer {
   lesson = null;
   /** @type {Presented | null} */
   shown = null;
+  /** A class may prepare the cluster by hand, so with a class only `tryAgain` restores it between two cards. */
   isAlone = true;
   notes = freshNotes(0);
   /** The lesson that does not fit the cluster, and why. */
@@ -130,12 +131,12 @@ export class LessonPlayer {
   }
 
   get hasMoreSteps() {
-    return this.isAlone && this.phase === "answered" && this.notes.step < (this.card?.steps.length ?? 0);
+    return this.phase === "answered" && this.notes.step < (this.card?.steps.length ?? 0);
   }
 
-  /** The pages after the last card. A class has only the sheet. @returns {Ending[]} */
+  /** The pages after the last card. @returns {Ending[]} */
   get endings() {
-    const { summary = [], challenge, code, onward = [] } = (this.isAlone ? this.lesson : null) ?? {};
+    const { summary = [], challenge, code, onward = [] } = this.lesson ?? {};
     const isOffered = { summary: summary.length, challenge, code, sheet: true, onward: onward.length };
     return /** @type {Ending[]} */ (Object.entries(isOffered).flatMap(([name, has]) => (has ? [name] : [])));
   }
@@ -153,11 +154,6 @@ export class LessonPlayer {
     return this.ending && this.endings[this.endings.indexOf(this.ending) + distance];
   }
 
-  /** Whether a card is about its own moment. A class watches the present, unless it has gone back. @param {number} cardIndex */
-  keepsMoment(cardIndex) {
-    return this.isAlone || Boolean(this.shown?.results.some(({ card }) => card > cardIndex));
-  }
-
   /**
    * What belongs beside the card. `moment`: where its stretch of the journal begins, or 0 for the present.
    * @returns {{ kind: "none" | "cluster" | "question" | "result" | "challenge", moment: number, step: number }}
@@ -169,9 +165,8 @@ export class LessonPlayer {
       return { ...live, kind: this.ending === "challenge" ? "challenge" : "none" };
     const followsAction = !card.moves.length && !card.lens.startsWith("lamport");
     if (isOpen && this.isActing && card.action.length && followsAction) return { ...live, kind: "cluster" };
-    const moment = drawsCluster(card) && this.keepsMoment(shown.card) ? shown.moment : 0;
-    if (isOpen && this.isAlone) return { kind: "question", moment, step: 0 };
-    if (isOpen && (phase === "asking" || !shown.card)) return { ...live, kind: "none" }; // the code for phones
+    const moment = drawsCluster(card) ? shown.moment : 0;
+    if (isOpen) return { kind: "question", moment, step: 0 };
     return { kind: phase !== "answered" && followsAction ? "cluster" : "result", moment, step: this.notes.step };
   }
 }
@@ -219,9 +214,9 @@ function* leave() {
  */
 function* show(player, lesson, cardIndex, moment) {
   yield { kind: "present", wanted: { lesson, card: cardIndex, ...(yield { kind: "cast", moment }) } };
-  const { card, phase, isAlone } = player;
+  const { card, phase } = player;
   if (!card || phase !== "ready") return;
-  if (!card.action.length || (isAlone && card.moves.length && card.action.every(isShow))) yield* answer(player);
+  if (!card.action.length || (card.moves.length && card.action.every(isShow))) yield* answer(player);
 }
 
 /** @param {LessonPlayer} player @param {number} cardIndex @returns {Flow} */
@@ -230,7 +225,7 @@ function* turnTo(player, cardIndex) {
   const card = player.lesson?.cards[cardIndex];
   if (results.some((result) => result.card === cardIndex)) {
     yield { kind: "present", wanted: { lesson, card: cardIndex, is_answered: true } };
-  } else if (card && !hasTask(card) && player.keepsMoment(cardIndex)) {
+  } else if (card && !hasTask(card)) {
     yield* show(player, lesson, cardIndex, resultBefore(player, cardIndex)?.moment ?? began); // it explains the card before it
   } else if (cardIndex >= 0) {
     if (card && player.isAlone && needsCluster(card)) yield { kind: "restore", condition: needsOf(player, cardIndex) };
@@ -238,7 +233,7 @@ function* turnTo(player, cardIndex) {
   }
 }
 
-/** A class may have prepared the cluster by hand, so there only `tryAgain` restores it. @param {LessonPlayer} player @param {number} [choice] @returns {Flow} */
+/** @param {LessonPlayer} player @param {number} [choice] @returns {Flow} */
 function* answer(player, choice) {
   const { lesson, card: cardIndex } = shownBy(player);
   const card = /** @type {Card} */ (player.card);
@@ -289,7 +284,7 @@ function* turnToEnding(player, ending) {
     yield* show(player, lesson, card, 0);
     attempt.began = shownBy(player).moment;
   }
-  Object.assign(player.notes, { ending, attempt });
+  Object.assign(player.notes, { ending, attempt, step: 0 });
 }
 
 /** @param {LessonPlayer} player @param {string} [nextLesson] the name of the next lesson @returns {Flow} */
@@ -297,6 +292,13 @@ function* nextEnding(player, nextLesson) {
   const ending = player.endingAt(1);
   if (ending) yield* turnToEnding(player, ending);
   else yield* nextLesson ? start(player, { lesson: nextLesson }) : leave();
+}
+
+/** The sheet's answers are its steps. Like the last slide of a talk, the last page stays. @param {LessonPlayer} player @returns {Flow} */
+function* nextPage(player) {
+  const answers = player.ending === "sheet" ? (player.lesson?.sheet ?? []) : [];
+  if (player.notes.step < answers.length) player.notes.step += 1;
+  else if (player.endingAt(1)) yield* nextEnding(player);
 }
 
 /** @param {LessonPlayer} player @param {string} line @returns {Flow} */
@@ -334,18 +336,20 @@ const IN_LESSON = { start, leave, back, toggleOneEach };
 
 /**
  * `advance` is the card's button. `onward` is Space, which goes through the steps and never passes over a question.
+ * `forward` is a presenter's clicker, which has no other key: it also reveals an answer and skips the challenge.
  * @type {Record<Phase, Record<string, (player: LessonPlayer, value: any) => Flow | undefined>>}
  */
 const FLOWS = {
   idle: { start },
-  asking: { ...IN_LESSON, advance: reveal, predict: answer, skip: nextCard },
-  ready: { ...IN_LESSON, advance: reveal, onward: reveal, skip: nextCard },
-  surprised: { ...IN_LESSON, advance: tryAgain, onward: tryAgain, skip: nextCard },
-  answered: { ...IN_LESSON, advance: nextCard, onward: nextStep },
-  ending: { ...IN_LESSON, onward: nextEnding },
+  asking: { ...IN_LESSON, advance: reveal, forward: reveal, predict: answer, skip: nextCard },
+  ready: { ...IN_LESSON, advance: reveal, onward: reveal, forward: reveal, skip: nextCard },
+  surprised: { ...IN_LESSON, advance: tryAgain, onward: tryAgain, forward: tryAgain, skip: nextCard },
+  answered: { ...IN_LESSON, advance: nextCard, onward: nextStep, forward: nextStep },
+  ending: { ...IN_LESSON, onward: nextEnding, forward: nextPage },
   trying: {
     ...IN_LESSON,
     onward: check,
+    forward: nextPage,
     enter,
     help,
     giveUp: nextEnding,

@@ -43,6 +43,6 @@ export function Sequence({ trace: { programs, rows }, known }) {
     <ol class="wire-programs">${programs.map(({ name, sockets }) => html`<li><b>${name === "reference" ? texts.reference : name}</b>${sockets && html`<code>${sockets}</code>`}</li>`)}</ol>
     <ol class="wire-rows" ref=${list} tabindex="0" aria-label=${texts.events}>
       ${rows.map((row, index) => html`<${Line} key=${index} row=${row} names=${names} turn=${index - oldRowCount} />`)}</ol>
-    <ol class="wire-holdings">${programs.map((program) => html`<${Holding} program=${program} />`)}</ol>
+    <ol class="wire-holdings" key=${rows.length} style=${{ "--turn": rows.length - oldRowCount }}>${programs.map((program) => html`<${Holding} program=${program} />`)}</ol>
   </div>`;
 }

@@ -1,4 +1,4 @@
-// The texts around a lesson for somebody who takes it alone.
+// The texts on a lesson's cards and closing pages.
 
 import { listOf, section } from "./catalogue.js";
 
