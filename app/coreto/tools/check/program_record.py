@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from typing import Any, Literal, NamedTuple
@@ -19,6 +20,11 @@ from coreto.wire.schema import ALIASES
 
 Hop = Literal["broker", "proxy", "reference", "server"]
 """The role that the checker plays at the other end of a socket."""
+
+_ERROR = re.compile(
+    r"(Exception in thread \S+ |Uncaught |\[)?[\w.]*(Error|Exception|panic|ExtraData)\b.*:|.*\berror( \w+)?: "
+)
+"""Matches a line that names an error. That need not be the last line: Node.js, Java and Go print others after it."""
 
 
 class RecordEntry(msgspec.Struct, frozen=True, kw_only=True, tag_field="what"):
@@ -238,6 +244,11 @@ class ProgramRecord(msgspec.Struct, frozen=True):
         for entry in self.entries:
             if isinstance(entry, Exited) and entry.reason and since <= entry.time <= until:
                 yield entry
+
+
+def error_lines(screen: str) -> list[str]:
+    """Return the lines of a program's output that name an error."""
+    return [line for line in map(str.strip, screen.splitlines()) if _ERROR.match(line)]
 
 
 def is_covered(topic: str, prefixes: Sequence[str]) -> bool:

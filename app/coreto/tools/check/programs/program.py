@@ -22,7 +22,7 @@ from typing import Any, BinaryIO, NamedTuple
 from coreto.launcher.supervision.spawn import detached_options
 from coreto.output.control_characters import without_escapes
 from coreto.texts import _
-from coreto.tools.check.program_record import Exited, PrintedText, TypedLine
+from coreto.tools.check.program_record import Exited, PrintedText, TypedLine, error_lines
 from coreto.tools.check.programs.limits import ProcessTree, ProgramLimits
 from coreto.tools.check.programs.recorder import CheckRecorder
 from coreto.tools.check.programs.sandbox import APP, Sandbox, enter_sandbox, in_own_thread
@@ -35,10 +35,6 @@ ROWS = 50
 COLUMNS = 200
 """Size of the terminal."""
 
-_ERROR = re.compile(
-    r"(Exception in thread \S+ |Uncaught |\[)?[\w.]*(Error|Exception|panic|ExtraData)\b.*:|.*\berror( \w+)?: "
-)
-"""Matches a line that names an error. That need not be the last line: Node.js, Java and Go print others after it."""
 _ENVIRONMENT_ERROR = re.compile(
     r"Read-only file|EROFS|Permission denied|EACCES|No such file|ENOENT|No module named|Cannot find (module|package)|"
     r"ClassNotFound|NoClassDefFound|already in use|EADDRINUSE|command not found|start new thread|No space left"
@@ -199,10 +195,6 @@ class Program:
 def is_environment_error(error: str) -> bool:
     """Whether the environment of the check may have caused an error."""
     return _ENVIRONMENT_ERROR.search(error) is not None
-
-
-def error_lines(screen: str) -> list[str]:
-    return [line for line in map(str.strip, screen.splitlines()) if _ERROR.match(line)]
 
 
 def last_error(screen: str) -> str:

@@ -12,8 +12,7 @@ from collections.abc import Iterator
 
 from coreto.texts import N_, _
 from coreto.tools.capture.meaning.words import pattern
-from coreto.tools.check.program_record import CheckerAction, ProgramMessage, ProgramRecord, body_of
-from coreto.tools.check.programs.program import error_lines
+from coreto.tools.check.program_record import CheckerAction, ProgramMessage, ProgramRecord, body_of, error_lines
 from coreto.tools.check.rules.advice import USE_MESSAGEPACK
 from coreto.tools.check.rules.judging import NotSeenError, Violation
 from coreto.tools.check.rules.rule import Rule
