@@ -17,6 +17,7 @@ from coreto.launcher.data.running_roles import recorded_as_running
 from coreto.net.security import make_key
 from tests.support.advice import advised
 from tests.support.classroom import taught_cluster
+from tests.support.ports import free_base_port
 from tests.support.student_system import StudentSystem
 
 pytestmark = pytest.mark.processes
@@ -93,6 +94,31 @@ def test_admin_commands_list_a_server_that_is_cut_off_from_the_reference(context
         reference.defaults["list"] = {"list": rows[:1]}
         assert main(["admin", "list", "--json", "--reference", reference.address]) == 0
     assert [row["name"] for row in json.loads(capsys.readouterr().out)["servers"]] == ["s1", "s2", "s3"]
+
+
+def test_admin_list_shows_the_error_of_a_students_reference(capsys):
+    with StudentSystem({"list": {"status": "erro", "message": "KeyError: clock"}}) as reference:
+        assert main(["admin", "list", "--json", "--reference", reference.address]) == 1
+    assert json.loads(capsys.readouterr().out)["error"] == "KeyError: clock"
+
+
+def test_empty_list_makes_the_shell_send_nothing_to_a_students_server(context):
+    with StudentSystem({"list": {"list": []}}) as system:
+        options = parse(["members", "--base-port", str(free_base_port())])
+        options.directory = Directory()
+        options.directory.given_addresses = {"broker": system.address, "reference": system.address}
+        assert find_cluster.live_servers(context, options) == []
+    assert system.requests == [(0, "list")]
+
+
+def test_shell_does_not_wait_for_the_broker_once_it_knows_the_servers(context):
+    with LocalCluster(1) as cluster, StudentSystem() as broker:
+        (row,) = ask_reference(context, cluster.reference, "list")["list"]
+        options = parse(["members", "--base-port", str(free_base_port())])  # the reference is down
+        options.directory = Directory.of_servers({"s1": row["addr"]})
+        options.directory.given_addresses = {"broker": broker.address}
+        assert [server.name for server in find_cluster.live_servers(context, options)] == ["s1"]
+    assert broker.requests == []
 
 
 def test_status_and_admin_prefer_the_default_ports_to_the_lab_of_this_accounts_server(neighbour, monkeypatch, capsys):
