@@ -16,8 +16,10 @@ from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.data.folder_lease import FolderLease, PendingTakeoverError
 from coreto.store import lease_file
 from coreto.store.database import DiskError, StoreError, TakenOverError, open_database, transaction
+from coreto.store.files import replace_by_copy
 from coreto.store.lease_file import Lease, read_lease
 from coreto.store.server import ServerStore
+from tests.support.tools import needs
 
 pytestmark = pytest.mark.processes
 
@@ -136,6 +138,22 @@ def test_late_write_of_the_former_holder_misses_the_file(tmp_path, monkeypatch, 
         former_holder.write(b"late")
     newcomer.release()
     assert file.read_bytes() == (b"good" if is_covered else b"late")
+
+
+@needs("sshfs")
+@pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK) or os.getuid() != 0, reason="mounting needs root and FUSE")
+def test_copy_includes_what_was_written_since_sshfs_saw_the_size(tmp_path):
+    from tests.networks.mishaps.imperfect_machines import mounted  # only for Linux
+
+    file = tmp_path / "share/server.db-wal"
+    file.parent.mkdir()
+    file.write_bytes(b"early")
+    with mounted(file.parent, tmp_path / "home"):
+        seen_from_here = tmp_path / "home" / file.name
+        assert seen_from_here.stat().st_size == len(b"early")
+        file.write_bytes(b"early, late")
+        replace_by_copy(seen_from_here)
+    assert file.read_bytes() == b"early, late"
 
 
 def test_takeover_on_a_full_disk_stays_pending_and_leaves_the_data_alone(tmp_path, asleep, become):

@@ -104,7 +104,10 @@ def replace_by_copy(path: Path) -> None:
     it is missing. Raise `OSError` if that fails; the file is then unchanged."""
     import shutil  # few programs ever get here
 
-    if not path.exists():
+    try:
+        # sshfs remembers a file's size for 20 s, and the copy would end there. Changing the time makes it ask again.
+        os.utime(path)
+    except FileNotFoundError:
         return
     temporary = path.with_name(f"{path.name}.new")
     temporary.unlink(missing_ok=True)

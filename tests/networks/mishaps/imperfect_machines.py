@@ -104,7 +104,7 @@ def shared_home(lab, name, command):
     original, spare = lab.machines[name], _spare_machine(lab)
     folder = lab.new_folder("shared")
     spare.note(f": {folder} is {original.data} of {name}, through sshfs")
-    with _mounted(original.home / original.data, spare.home / folder):
+    with mounted(original.home / original.data, spare.home / folder):
         if command == "start":
             _start_newcomer(lab, original, spare, folder)
         else:
@@ -132,7 +132,7 @@ def _require_unharmed(lab, original):
 
 
 @contextmanager
-def _mounted(source, target):
+def mounted(source, target):
     target.mkdir()
     pipe = target.with_suffix(".sh")  # in place of ssh, so that no network is used
     pipe.write_text(f"#!/bin/sh\nexec {shutil.which('sftp-server', path=SFTP_FOLDERS)}\n")
