@@ -4,6 +4,7 @@ import errno
 import os
 import shutil
 import sqlite3
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
@@ -19,6 +20,8 @@ from coreto.store.database import DiskError, StoreError, TakenOverError, open_da
 from coreto.store.files import replace_by_copy
 from coreto.store.lease_file import Lease, read_lease
 from coreto.store.server import ServerStore
+from tests.support.ports import free_base_port
+from tests.support.program import COMMAND, END_SECONDS, environment
 from tests.support.tools import needs
 
 pytestmark = pytest.mark.processes
@@ -275,3 +278,17 @@ def test_file_that_a_viewer_has_open_gets_advice_to_close_that_program(tmp_path,
         viewer.execute("SELECT * FROM rows").fetchall()
         with pytest.raises(StoreError, match="open in another program"):
             open_database(tmp_path / "server.db", [])
+
+
+def test_replaced_program_ends_with_an_ordinary_error(tmp_path):
+    flags = ["--data", tmp_path, "--no-repl", "--no-page", "--ready-json", "--base-port", str(free_base_port())]
+    streams = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+    with subprocess.Popen([*COMMAND, "up", *flags, "--lang", "en"], env=environment(), **streams) as process:
+        try:
+            assert "ready" in process.stdout.readline()
+            with (tmp_path / "lock.lease").open("rb+") as lease:
+                lease.write(Lease(0, "newcomer", "unknown", "lab-02").encode())
+            _output, errors = process.communicate(timeout=END_SECONDS)
+        finally:
+            process.kill()
+    assert (process.returncode, "lab-02 took over" in errors) == (1, True), errors

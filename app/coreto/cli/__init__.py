@@ -41,7 +41,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         status = _run_and_catch(argument_list, streams)
         # A thread that fails requests a stop, so the command itself may have ended normally.
         if failure := signals.failure():
-            return _report_crash(_("Coreto has stopped. {reason}", reason=failure), argument_list)
+            status = FAILED if isinstance(failure, signals.ForcedStopError) else INTERNAL
+            return _report_crash(_("Coreto has stopped. {reason}", reason=failure), argument_list, status)
         return status
 
 
@@ -153,12 +154,12 @@ def _drop_output() -> None:
         sys.stdout.close()  # else Python would try to write the rest of the output at exit, and fail again
 
 
-def _report_crash(error_text: str, arguments: Sequence[str]) -> int:
+def _report_crash(error_text: str, arguments: Sequence[str], status: int = INTERNAL) -> int:
     if "--json" in arguments:
-        print(json.dumps({"error": error_text, "status": INTERNAL}))
+        print(json.dumps({"error": error_text, "status": status}))
     else:
         print(error_text, file=sys.stderr)
-    return INTERNAL
+    return status
 
 
 def _crash_file() -> Path:

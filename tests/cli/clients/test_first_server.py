@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from coreto.launcher.config.addresses import BASE_PORT, FOREIGN_BACKEND
+from tests.support.advice import advised
 from tests.support.program import END_SECONDS, environment
 from tests.tools.check.students import require_enclosure
 
@@ -57,6 +58,12 @@ def test_chat_creates_channels_with_only_the_assignments_services(tmp_path):
     assert "You are in sala, a new channel." in chat.stdout
     assert '"sala", "aula"' in (tmp_path / "chat.json").read_text("utf-8")
     assert services == {"login", "users", "channel", "channels"}
+
+
+def test_up_names_the_command_whose_chat_reaches_the_students_server(tmp_path):
+    started = run("coreto up --foreign-servers --ephemeral --no-page", tmp_path)
+    *_chat, broker = advised(started.stdout, "To chat with your own server")
+    assert ["coreto", *broker] == BROKER.split()  # the test above chats through it
 
 
 def test_silence_of_a_json_server_names_the_flag(tmp_path):
