@@ -93,6 +93,11 @@ def dial(name, *texts):
     )
 
 
+def leaves_no_error_in_the_chat(page):
+    """A tab keeps its failed messages in this list, and marks their channels."""
+    assert page.evaluate("Object.values(sessionStorage).filter((text) => text.includes('\"failed\"'))") == []
+
+
 def is_last(page):
     expect(page.locator("[data-index].chat-said").last).to_contain_text("what time is it?")
 
@@ -144,7 +149,6 @@ def shows_the_bytes_of_an_own_message(page):
     page.fill(".wire-own input", "<b>Oi")
     page.keyboard.press("Enter")
     expect(page.locator(".wire-bytes tbody tr").last).to_contain_text(re.compile('"<b>Oi".*a5.*3c<62b3e>4fO69i'))
-    page.locator(".wire-own input").blur()
 
 
 FIXED_PICTURES = {
@@ -238,6 +242,7 @@ class Run:
             headline(f"“{REFUSED}” was refused"),
             has("tfoot .turned-away", f"0 of {self.count}"),
             lambda page: expect(page.locator(".count.warn")).to_have_count(0),
+            leaves_no_error_in_the_chat,
         ]
         return FIXED_PICTURES | {
             ("first-chat", 1): [self._on_disks("hi, bia", len(self.majority))],

@@ -15,6 +15,7 @@ from tests.support.lesson_room import lesson_room
 from tests.support.students import noisy_class
 
 pytestmark = pytest.mark.timeout(600)
+FURTHER = pytest.mark.nightly("a cluster and a class for each lesson; CI gives one")
 
 
 def test_every_lesson_card_is_covered_by_display_and_outcome_checks():
@@ -25,8 +26,9 @@ def test_every_lesson_card_is_covered_by_display_and_outcome_checks():
     assert [card.action for card in cards.values() if card.action and not card.facts] == [("/show lamport on",)]
 
 
-@pytest.mark.nightly("a cluster and a class for each lesson; CI takes one lesson in test_alone_browser.py")
-@pytest.mark.parametrize("name", LESSONS)
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if name == "request-reply" else FURTHER) for name in LESSONS]
+)
 def test_lesson_cards_display_correctly_while_twenty_students_chat_and_vote(name, browser, tmp_path):
     with lesson_room(tmp_path, bots=2) as room, noisy_class(room.phones) as students, windows(browser) as window:
         prof = window(room.cluster.address, PROJECTOR)

@@ -133,7 +133,7 @@ def test_lesson_card_with_an_unexpected_outcome_can_be_retried_or_skipped(browse
         expect(page.locator(".health")).to_contain_text("Healthy · 3 of 3")
         expect(phone.page.locator(".poll-choice").first).to_have_attribute("aria-pressed", "true")
         skip_to(2)
-        press(page, "n")
+        prof.tap("Next card")
         page.get_by_role("button", name="Run it").click()
         expect(surprise).to_contain_text("s4")
         skip_to(4)

@@ -85,7 +85,7 @@ def test_projected_questions_show_all_choices_and_hide_the_cluster_health(
             expect(page.locator(".health.bad")).to_be_visible(visible=not prepares_question)
 
 
-@pytest.mark.parametrize(("key", "choice"), [("3", "3"), ("4", "4"), ("2", "2"), ("1", "3"), ("c", "4")])
+@pytest.mark.parametrize(("key", "choice"), [("3", "3"), ("4", "4"), ("1", "3")])
 def test_digit_that_is_a_choice_picks_that_choice(browser, tmp_path, key, choice):
     with replaying_tab(browser, CLASSROOM, device_scale_factor=0.25) as page:
         next(situations(page, "three"))

@@ -30,8 +30,8 @@ const KEYS = {
 function belongsTo(target, key) {
   if (target.matches("input[type=range]")) return key.startsWith("arrow");
   if (target.matches("select")) return ["arrowup", "arrowdown", "enter", "escape"].includes(key);
-  if (target.matches(".chat-composer textarea")) return !key.startsWith("page");
-  if (target.matches("input:not([type=checkbox]), textarea, [contenteditable]")) return true;
+  if (target.matches(".chat-composer textarea, input:not([type=checkbox])")) return !key.startsWith("page");
+  if (target.matches("textarea, [contenteditable]")) return true;
   if (target.matches("a")) return key === "enter";
   return (key === "enter" || key === " ") && target.matches("button, summary, input");
 }
