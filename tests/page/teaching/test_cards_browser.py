@@ -52,6 +52,19 @@ def test_phones_do_not_show_the_answer_to_a_vote_and_forget_an_outage_that_is_ov
         expect(latecomer.page.locator(".chat-notice")).to_have_count(0)
 
 
+def test_plan_opens_at_the_current_card(browser):
+    with taught_cluster() as (cluster, address), windows(browser) as window:
+        prof = window(cluster.address, PROJECTOR)
+        window(address).enter("ana")
+        prof.page.evaluate("coreto.app.link.post('present', { lesson: 'failover', card: 3 })")
+        expect(prof.page.locator(".lesson-card")).to_have_attribute("data-card", "3")
+        with prof.page.expect_popup() as popup:
+            prof.page.get_by_role("link", name="Plan").click()
+        heading = popup.value.locator(":target")
+        expect(heading).to_have_text("4. " + prof.page.locator("#lesson-question").inner_text())
+        expect(heading).to_be_in_viewport()
+
+
 @pytest.mark.nightly("a variant of one card, on a cluster of its own")
 def test_chat_sorted_by_wall_clock_shows_an_earlier_message_after_many_backdated_ones(browser):
     with taught_cluster() as (cluster, _address), Client(cluster.broker) as client, windows(browser) as window:

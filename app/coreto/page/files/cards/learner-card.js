@@ -13,6 +13,7 @@ import { goOn, isAsking, isPrelude } from "./guiding.js";
 import { isAlone, learner, player } from "./learner.js";
 import { listing, saveVotes } from "./listing.js";
 import { marked } from "./marked.js";
+import { PlanLink } from "./plan-link.js";
 import { advance, back, leave, mayPresent, send, skip } from "./presenter.js";
 import { cardNow, isOpen, isSurprised, lessonNow, mustWait, presenter } from "./presenter.js";
 
@@ -114,7 +115,8 @@ export function LearnerCard() {
     ? html`<${Body} card=${card} shown=${shown} isLast=${shown.card + 1 === lesson.cards.length} />`
     : html`<${EndingPage} lesson=${lesson} />`;
   const hasVotes = !isAlone() && !isBeside && !card && lesson.cards.some(({ choices }) => choices.length);
-  const controls = html`${hasVotes && html`<button onClick=${() => saveVotes(lesson.name)}>${texts.saveVotes}</button>`}
+  const controls = html`${!isAlone() && html`<${PlanLink} name=${lesson.name} card=${shown.card} />`}
+    ${hasVotes && html`<button onClick=${() => saveVotes(lesson.name)}>${texts.saveVotes}</button>`}
     <button disabled=${!(shown.card || player.notes.step) || presenter.isWorking} onClick=${back}>${texts.back}</button>
     <button aria-label=${texts.end} title=${texts.end} onClick=${leave}>✕</button>`;
   return html`<section class="lesson-card ${classNames.filter(Boolean).join(" ")}" aria-label=${lesson.title} data-card=${shown.card} data-lens=${(card ?? lesson.challenge)?.lens}>
