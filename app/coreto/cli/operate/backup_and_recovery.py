@@ -265,7 +265,7 @@ def _require_new_cluster_flag(options: argparse.Namespace) -> None:
     if not options.new_cluster:
         raise CommandError(
             _(
-                "The old cluster has changed since these files were saved, so it can no longer use them. To start a "
+                "The old cluster may have changed since these files were saved, so it can't use them. To start a "
                 "new cluster from them, add --new-cluster."
             )
         )

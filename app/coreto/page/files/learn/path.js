@@ -1,4 +1,4 @@
-// The Learn tab: the same path as `coreto learn` (teaching/learning_path.py), and then the manual.
+// The Learn tab: the same path as `coreto learn` (teaching/learning_path.py), with links to the manual.
 
 import { html } from "../base/view.js";
 import { listing } from "../cards/listing.js";
@@ -21,19 +21,18 @@ function Further() {
   return html`<h2>${texts.title}</h2><p class="soft">${texts.help}</p><${Steps} names=${names} />`;
 }
 
-function Manual() {
-  const texts = learnTexts().reading;
-  return html`<div class="row wrapped"><h2>${texts.title}</h2>
-    <a href="manual/docs/${language()}/README.md" target="_blank">${texts.all}</a>
-    <a href="manual/docs/protocol/starters" target="_blank">${texts.starters}</a></div>`;
+function Headline() {
+  const { headline, reading } = learnTexts();
+  return html`<div class="row wrapped"><h1>${headline}</h1>
+    <a class="end" href="manual/docs/${language()}/README.md" target="_blank">${reading.title}</a>
+    <a href="manual/${language()}/protocol" target="_blank">${reading.starters}</a></div>`;
 }
 
 const Learn = () =>
-  html`<h1>${learnTexts().headline}</h1><ol class="path">${learnSections.map(({ View }) => html`<li class="card"><${View} /></li>`)}</ol>`;
+  html`<${Headline} /><ol class="path">${learnSections.map(({ View }) => html`<li class="card"><${View} /></li>`)}</ol>`;
 
 addLearnSection({ order: 5, View: Tour });
 addLearnSection({ order: 30, View: Further });
-addLearnSection({ order: 40, View: Manual });
 addTab({
   name: "learn",
   order: 80,

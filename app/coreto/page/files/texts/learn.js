@@ -8,7 +8,7 @@ const en = {
   first: "First look",
   kinds: { scenario: "scenario", script: "script" },
   further: { title: "Going further", help: "A scenario runs on its own cluster and ends with a verdict. A script plays a rare case, one message at a time." },
-  reading: { title: "The manual", all: "All pages", starters: "Starter programs" },
+  reading: { title: "Manual", starters: "Starter programs" },
   scenario: {
     watch: "What to watch",
     questions: "Think first",
@@ -39,7 +39,7 @@ const pt = {
   first: "Primeiro contato",
   kinds: { scenario: "cenário", script: "roteiro" },
   further: { title: "Para ir além", help: "Um cenário roda em um cluster próprio e termina com um veredito. Um roteiro mostra um caso raro, mensagem por mensagem." },
-  reading: { title: "O manual", all: "Todas as páginas", starters: "Programas iniciais" },
+  reading: { title: "Manual", starters: "Programas iniciais" },
   scenario: {
     watch: "O que observar",
     questions: "Pense antes",
