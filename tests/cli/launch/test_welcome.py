@@ -22,7 +22,7 @@ COLUMNS = 79
 def test_welcome_text_names_the_servers_and_the_first_commands(lang, processes):
     activate(lang)
     try:
-        lines = _welcome_lines(INFO, Namespace(processes=processes, ephemeral=False))
+        lines = _welcome_lines(INFO, Namespace(processes=processes, ephemeral=False, foreign_servers=False))
     finally:
         activate("en")
     assert len(lines) == 3
@@ -34,5 +34,7 @@ def test_welcome_text_names_the_servers_and_the_first_commands(lang, processes):
 def test_welcome_text_suggests_the_kill_coordinator_command():
     assert (
         "/kill coordinator."
-        in _welcome_lines(INFO | {"servers": INFO["servers"][:1]}, Namespace(processes=False, ephemeral=False))[2]
+        in _welcome_lines(
+            INFO | {"servers": INFO["servers"][:1]}, Namespace(processes=False, ephemeral=False, foreign_servers=False)
+        )[2]
     )
