@@ -66,6 +66,14 @@ def test_up_names_the_command_whose_chat_reaches_the_students_server(tmp_path):
     assert ["coreto", *broker] == BROKER.split()  # the test above chats through it
 
 
+def test_chat_enters_a_new_channel_that_the_next_server_does_not_list_yet(tmp_path):
+    lagging = CODE.replace("{service: stored[service]}", "{service: []}")
+    assert lagging != CODE
+    with running_server(tmp_path, lagging):
+        chat = run(CHAT, tmp_path, "/join sala\n")
+    assert "You are in sala, a new channel." in chat.stdout
+
+
 def test_silence_of_a_json_server_names_the_flag(tmp_path):
     with running_server(tmp_path, CODE.replace("except Exception", "except KeyError")):
         chat = run("coreto chat --user ana", tmp_path, "/users\n")
