@@ -227,6 +227,19 @@ def test_each_group_of_a_section_gets_a_row_and_other_unchecked_projects_are_nam
     assert [line for line in summary if HINT in line] == [f"g6: {HINT}", f"tarde: {HINT}"]
 
 
+@pytest.mark.expects_crash("RuntimeError")
+def test_zipped_section_names_its_skipped_files_and_is_rechecked_only_if_it_changed(check_class, tmp_path, capsys):
+    files = {"g1/compose.yaml": "json", "g2/compose.yaml": "json", "g3.pdf": ""}
+    zipped(tmp_path / "class/Turma A.zip", files)
+    check_class()
+    assert "Skipped (not a group's folder or archive): Turma A/g3.pdf." in capsys.readouterr().out
+    check_class()
+    assert check_class.ran == ["raises", "unbuilt"]
+    zipped(tmp_path / "class/Turma A.zip", files | {"g2/compose.yaml": "no-login"})
+    check_class()
+    assert "no-login" in check_class.ran
+
+
 def test_entry_that_cannot_be_stored_is_named_and_the_rest_is_unpacked(tmp_path):
     archive = zipped(tmp_path / "g.zip", {"a": "file", "a/b": "below a file", "c/d": "", "c": "", "compose.yaml": ""})
     project = open_project(archive, tmp_path / "scratch")
