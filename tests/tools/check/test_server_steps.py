@@ -3,13 +3,22 @@
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import pytest
+
 from coreto.tools.check.programs.server_steps import ServerSteps
 
 
-def test_server_that_saves_only_at_its_exit_is_not_blamed_for_lost_messages(tmp_path):
+@pytest.mark.parametrize(
+    ("saved_at_exit", "lost"),
+    [("ana geral caju", ""), ("ana geral 3f9c", ""), ("ana geral 0000", "messages")],
+    ids=["as text", "encoded in a file of fixed size", "the same bytes again"],
+)
+def test_server_is_blamed_for_lost_messages_only_if_its_files_cannot_hold_them(tmp_path, saved_at_exit, lost):
+    (tmp_path / "database").write_text("ana geral 0000", "utf-8")
+
     def stop(_number, *, gently=False):
         if gently:
-            (tmp_path / "messages").write_text("caju", "utf-8")
+            (tmp_path / "database").write_text(saved_at_exit, "utf-8")
 
     caller = Mock(program=SimpleNamespace(root=tmp_path, screen=""))
     group = Mock(callers={1: caller}, stop=stop, user="ana", channel="geral", copies=SimpleNamespace(network=None))
@@ -19,4 +28,4 @@ def test_server_that_saves_only_at_its_exit_is_not_blamed_for_lost_messages(tmp_
     job = SimpleNamespace(edition=SimpleNamespace(demands={"publish"}))
     ServerSteps(group, recorder, job)._restart_all()
     action = recorder.record_action.call_args
-    assert (action.args[0], action.kwargs["lost"]) == ("restarted", "")
+    assert (action.args[0], action.kwargs["lost"]) == ("restarted", lost)

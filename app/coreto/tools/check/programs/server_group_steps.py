@@ -21,6 +21,7 @@ from __future__ import annotations
 import contextlib
 import os
 import time
+import zlib
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
@@ -500,11 +501,14 @@ def _files(root: Path) -> Iterator[Path]:
 
 
 def file_sizes(root: Path) -> dict[Path, tuple[int, int]]:
-    """Return the size and modification time of each file that a program can write."""
+    """Return the size and a checksum of each file that a program can write. For a file that is too large to read,
+    the modification time stands in for the checksum."""
     sizes = {}
     for path in _files(root):
         with contextlib.suppress(OSError):
-            sizes[path] = path.stat().st_size, path.stat().st_mtime_ns
+            status = path.stat()
+            is_readable = path.is_file() and status.st_size <= FILE_BYTES_MAX
+            sizes[path] = status.st_size, zlib.crc32(path.read_bytes()) if is_readable else status.st_mtime_ns
     return sizes
 
 

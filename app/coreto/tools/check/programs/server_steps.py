@@ -167,12 +167,9 @@ class ServerSteps:
         # Some servers save only on graceful shutdown, so give that chance to any that haven't saved yet.
         for number in group.callers:
             group.stop(number, gently=not was_saved)
-        new_sizes = file_sizes(root)
+        has_grown = file_sizes(root) != sizes
         words = {"users": group.user, "channels": group.channel, "messages": token}
         saved = ",".join(kind for kind, word in words.items() if word and is_on_disk(root, word))
-        # If we can read the names in its files, a server that rewrites them at the same size has stored nothing new.
-        is_resized = [size for size, _time in new_sizes.values()] != [size for size, _time in sizes.values()]
-        has_grown = is_resized if saved else new_sizes != sizes
         group.restart_exited()
         lost_kind = self._first_incomplete_list()
         deadline = recorder.deadline(recorder.scaled_timeout(SAVE_SECONDS) / 2)
