@@ -160,3 +160,7 @@ def test_status_is_derived_from_the_success_flag_if_a_reply_has_none(success, st
 
 def test_users_reply_whose_value_is_not_a_list_yields_no_names():
     assert names_in("users", {"users": "ana"}) == []
+
+
+def test_names_are_read_from_a_list_of_maps():
+    assert names_in("channels", {"channels": [{"name": "geral"}, {"channel": "sala"}, {}]}) == ["geral", "sala"]

@@ -191,9 +191,11 @@ def is_failure(data: dict[str, Any]) -> bool:
 
 
 def names_in(service: str, data: dict[str, Any]) -> list[str]:
-    """Return the names in a reply to `users` or `channels`."""
+    """Return the names in a reply to `users` or `channels`. A student's server may list a map for each name."""
+    name_key = service.removesuffix("s")
     for key in (service, "users", "lista"):
-        names = data.get(key)
-        if isinstance(names, list):
+        rows = data.get(key)
+        if isinstance(rows, list):
+            names = (row.get("name", row.get(name_key)) if isinstance(row, dict) else row for row in rows)
             return [name for name in names if isinstance(name, str)]
     return []
