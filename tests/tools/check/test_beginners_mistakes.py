@@ -24,7 +24,8 @@ FIRST_SERVER = re.findall(
 )[0]
 SERVER_PORTS = "REP to port 5556 (broker), PUB to port 5557 (proxy), REQ to port 5560 (reference)"
 CLIENT_PORTS = "REQ to port 5555 (broker), SUB to port 5558 (proxy)"
-CONNECT = "use connect, not bind, to reach the ports where Coreto listens: "
+CONNECT = "connect to the ports where Coreto listens: "
+NOT_BIND = "use connect, not bind, to reach the ports where Coreto listens: "
 LAMPORT = "on receipt  clock = max(clock, received);  before sending  clock = clock + 1"
 TWO_FRAMES = "send two frames: first exactly the name of the channel or recipient, then the message"
 PUBLISH = "publisher.send_multipart([topic.encode(), pack(service, body)])"
@@ -54,8 +55,9 @@ class Mistake(NamedTuple):
             words = ("{user}", "{channel}") if kind == "client" else ()
             recipe = Recipe((sys.executable, "program.py", *words), folder)
             edition = read_edition("2025", self.part)
+            copies = 2 if self.rule in ("S8", "S9") else 1
             return run_enclosed(
-                CheckJob(kind, recipe, copies=1, only=(self.rule,), edition=edition, timeout_factor=PATIENCE)
+                CheckJob(kind, recipe, copies=copies, only=(self.rule,), edition=edition, timeout_factor=PATIENCE)
             )
 
 
@@ -77,6 +79,12 @@ MISTAKES = (
             "read 'user' from the request's 'data'"),
     Mistake("status-word", "S2", 1, '"sucesso"', '"success"', "was 'success'",
             "set 'status' in 'data' to exactly 'sucesso', or to 'erro' if you reject the request"),
+    Mistake("empty-replies", "S2", 1, '{**reply, "timestamp"', '{"timestamp"', "'login' has no 'status'",
+            "set 'status' in 'data' to exactly 'sucesso', or to 'erro' if you reject the request"),
+    Mistake("reads-only-json", "S2", 3, "msgpack.unpackb(raw)", "json.loads(raw)", "only accepts 'login' in JSON",
+            "encode and decode every message with MessagePack"),
+    Mistake("announces-elsewhere", "S9", 4, 'b"servers"', 'b"server"', "on the topic 'server',",
+            "announce the coordinator in two frames: first exactly 'servers', then the message"),
     Mistake("no-envelope", "S2", 1, '"data": {**reply,', "**{**reply,", "not a map with 'service' and 'data'",
             "send a map with two keys: 'service', and 'data', which is a map with all the other fields"),
     Mistake("wrong-list", "S2", 1, "stored[service]", 'stored["users"]', "missing from the reply to 'channels'",
@@ -88,7 +96,9 @@ MISTAKES = (
     Mistake("never-saved", "S10", 1, "file.write_text(", "(", "missing from 'users'",
             "write to a file or database, and close or flush it, before you send the reply"),
     Mistake("pub-on-subscribers-port", "S5", 2, "5557", "5558", "5558", CONNECT + "PUB to port 5557 (proxy)"),
-    Mistake("pub-binds", "S1", 2, "publisher.connect(", "publisher.bind(", "already in use", CONNECT + SERVER_PORTS),
+    Mistake("pub-binds", "S1", 2, "publisher.connect(", "publisher.bind(", "already in use", NOT_BIND + SERVER_PORTS),
+    Mistake("pub-binds-on-own-host", "S5", 2, "publisher.connect(PROXY)", 'publisher.bind("tcp://*:5557")',
+            "accepted, but not published", NOT_BIND + "PUB to port 5557 (proxy)"),
     Mistake("never-publishes", "S5", 2, PUBLISH, "pass", "accepted, but not published",
             "send every accepted message through a PUB socket that you open once, at the start"),
     Mistake("no-topic", "S5", 2, "[topic.encode(), pack", "[pack", "instead of the topic", TWO_FRAMES),
@@ -102,14 +112,20 @@ MISTAKES = (
     Mistake("no-max", "S3", 4, "max(clock, heard)", "clock", "must be at least", LAMPORT),
     Mistake("no-rank", "S7", 4, 'ask(REFERENCE, "rank", user=NAME, address=ADDRESS)', '{"rank": 0}', "its 'rank'",
             "send a 'rank' request with the server's name at startup"),
-    Mistake("req-binds", "C1", 1, "socket.connect(", "socket.bind(", "already in use", CONNECT + CLIENT_PORTS),
+    Mistake("req-binds", "C1", 1, "socket.connect(", "socket.bind(", "already in use", NOT_BIND + CLIENT_PORTS),
     Mistake("req-on-servers-port", "C1", 1, "5555", "5556", "tried to connect to: 5556", CONNECT + CLIENT_PORTS),
+    Mistake("menu-after-wrong-port", "C1", 1, "main(*sys.argv[1:])",
+            'chat = Chat("tcp://localhost:5556"); input("Opção: ")', "connect to: 5556", CONNECT + CLIENT_PORTS),
+    Mistake("hangs-after-login", "C17", 2, "    channel = chat.ask(", "    time.sleep(999)\n    channel = chat.ask(",
+            "After its 'login' request, the client sent nothing more", ""),
+    Mistake("topic-not-decoded", "C10", 3, 'frames[0].decode(errors="replace"))', "frames[0]) or time.sleep(999)",
+            "two frames: that topic as bytes, then a map in MessagePack", ""),
     Mistake("request-field-name", "C2", 1, '"login", user=', '"login", username=', "You sent: 'username'",
             "put 'user' in the 'data' of this request"),
     Mistake("request-without-timestamp", "C3", 1, '"timestamp": time.time(), ', "", "missing 'timestamp'",
             "put 'timestamp' in the 'data' of this request"),
     Mistake("sub-on-publishers-port", "C9", 2, "5558", "5557", "5557", CONNECT + "SUB to port 5558 (proxy)"),
-    Mistake("sub-binds", "C9", 2, "sub.connect(", "sub.bind(", "already in use", CONNECT + CLIENT_PORTS),
+    Mistake("sub-binds", "C9", 2, "sub.connect(", "sub.bind(", "already in use", NOT_BIND + CLIENT_PORTS),
     Mistake("never-subscribes", "C9", 2, "sub.subscribe(topic.name)", "pass", "subscribed to: nothing",
             "after logging in, subscribe your SUB socket to exactly the user's name"),
     Mistake("listener-crashes", "C10", 2, "sub.recv_multipart()", "sub.recv_json()", "printed: json.decoder", ""),
@@ -133,5 +149,14 @@ def test_report_names_a_beginners_mistake_and_gives_advice_only_for_it(checks, c
     report = checks[str(case)].result()
     text = "\n".join(report_lines(report))
     assert case.seen in text, text
+    assert "--dialect" not in text
     assert re.findall(r"Fix: +(.*)", text) == ([case.fix] if case.fix else []), text
     assert [rule["help"] for rule in report_data(report)["rules"]] == [case.fix]
+
+
+@pytest.mark.nightly("starts two copies of a server")
+def test_time_in_every_reply_between_servers_is_not_a_mistake():
+    require_enclosure()
+    old = '{"status": "OK", "coordinator": coordinator'
+    report = Mistake("time-everywhere", "S8", 4, old, old + ', "time": time.time()', "", "").check()
+    assert [verdict.result for verdict in report.verdicts] == ["ok"]

@@ -26,6 +26,8 @@ RIGHT = (
     Student("client", "wants-publication", {"C10": "differs"}, CLIENT),
     Student("client", "own-keys", {"C10": "differs"}, CLIENT),
     Student("client", "json reads-json no-clock", {}, CLIENT, part=2),
+    Student("client", "json reads-json reads-data no-clock", {"C11": "fragile"}, f"{CLIENT} C11", part=2),
+    Student("client", "json no-clock", {}, CLIENT, part=2),
     Student("client", "json no-clock", {}, part=1),
     Student("client", "bot long-pause", {}, BOT),
     Student("reference", "pairs wants-text-time", {"R2": "differs", "R3": "fragile"}),

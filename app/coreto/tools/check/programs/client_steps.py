@@ -70,7 +70,7 @@ from coreto.tools.check.programs.steps import CLOCK_JUMP, GARBAGE, CheckStep
 from coreto.tools.check.programs.typed_answers import Goal
 from coreto.tools.check.rules.client_rules import ROUNDS_TO_ONE_MAX, bot_rounds
 from coreto.tools.check.rules.screen_rules import COMPLAINT
-from coreto.wire.dialect import Frames, read_dialect
+from coreto.wire.dialect import PLAIN, Frames, read_dialect
 from coreto.wire.publication import Publication
 
 START_SECONDS = 60.0
@@ -225,7 +225,7 @@ class ClientSteps:
             self._recorder.record_action("bot", channels=",".join(CHANNELS), burst=burst)
         self._recorder.record_action("working")
 
-    def _start_and_write(self) -> bool:
+    def _start_and_write(self, write_seconds: float = BOT_SECONDS) -> bool:
         """Start the client, and make it log in, join a channel and send its first message; return whether it does.
 
         This also sets `_is_bot`: a bot sends messages whose text the checker has not typed.
@@ -238,6 +238,8 @@ class ClientSteps:
         if not self._publishes:
             operator.wait_until_quiet()
             return operator.is_alive and len(self._answered_calls("login")) == 1
+        if self._interference.incarnation == 1:
+            self._follow_request_encoding()
         if operator.offers("join"):
             since = recorder.now
             channel = self._names.channel
@@ -254,12 +256,18 @@ class ClientSteps:
             "write",
             self._text(),
             lambda record: has_written(record) or self._repeats_login(),
-            recorder.extended_timeout(BOT_SECONDS),
+            recorder.extended_timeout(write_seconds),
         )
         record = recorder.snapshot()
         writes = self._answered_calls(*WRITES)
         self._is_bot = operator.is_automatic and bool(writes) and not any(_is_typed(call, record) for call in writes)
         return has_written(record)
+
+    def _follow_request_encoding(self) -> None:
+        """Publish in JSON to a client that asks in JSON, until the assignment requires MessagePack."""
+        is_open = "format" not in self._job.edition.demands and self._job.dialect.publications == PLAIN.publications
+        if is_open and self._may_retry and body_of(self._answered_calls()[0].request).encoding == "json":
+            self._extend_dialect({"publications": {"format": "json"}})
 
     def _start(self) -> None:
         self._operator.stop()
@@ -313,12 +321,15 @@ class ClientSteps:
             or not self._answered_calls(*WRITES)
             or self._has_complained_since(self._answered_calls()[0])
         )
+        # A client that hangs after its login would use up a bot's longest pause in every dialect.
+        is_hung = self._operator.is_alive and len(self._answered_calls()) == 1
+        write_seconds = GOAL_SECONDS if is_hung else BOT_SECONDS
         candidates = [JOINING_DIALECT] if is_refused else []
         if has_complained:
             candidates += REPLY_DIALECTS
         for values in candidates:
             self._extend_dialect(values, JOINING_DIALECT if is_refused else {})
-            if self._start_and_write() and self._is_subscribed():
+            if self._start_and_write(write_seconds) and self._is_subscribed():
                 name = "joins by creating" if values is JOINING_DIALECT else "other replies"
                 self._recorder.record_action(name, evidence, dialect=json.dumps(values))
                 return True

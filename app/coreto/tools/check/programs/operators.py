@@ -11,12 +11,13 @@ from collections.abc import Callable
 from typing import Protocol
 
 from coreto.texts import _
-from coreto.tools.check.program_record import CheckerAction, ProgramRecord
+from coreto.tools.check.program_record import CheckerAction, ProgramRecord, body_of
 from coreto.tools.check.programs.program import Program, last_error
 from coreto.tools.check.programs.recorder import CheckRecorder
 from coreto.tools.check.programs.typed_answers import Goal, Typist, open_question
-from coreto.tools.check.rules.advice import has_tried, tried_ports, with_tried_ports
+from coreto.tools.check.rules.advice import has_tried, has_tried_wrong_port, tried_ports, with_tried_ports
 from coreto.tools.check.rules.screen_rules import COMPLAINT, is_raw, is_shown
+from coreto.wire.names import printable
 
 QUIET_SECONDS = 0.15
 """An idle program that has been quiet this long is probably waiting for input."""
@@ -127,18 +128,26 @@ class TypingOperator:
         if exit_reason := self._program.exit_reason():
             return _("The program exited: {reason}", reason=exit_reason)
         record = self._recorder.snapshot()
-        has_sent = bool(record.messages("broker", sent=True))
-        if question := open_question(screen):
-            preface = "" if has_sent else _("No 'login' request arrived.") + " "
+        requests = record.messages("broker", sent=True)
+        is_unconnected = not requests and not has_tried(record, "broker")
+        # A client whose login timed out on a wrong port goes on to its menu, which is not to blame.
+        if (question := open_question(screen)) and not (is_unconnected and has_tried_wrong_port(record)):
+            preface = "" if requests else _("No 'login' request arrived.") + " "
             return preface + _(
                 "The program asked a question that Coreto cannot answer ({question}). Answer it yourself with "
                 "--by-hand, or add the question and its answer to 'type' in check.toml.",
                 question=question,
             )
-        if not has_sent and not has_tried(record, "broker"):
+        if is_unconnected:
             self._recorder.record_action("unconnected")
             if tried_ports(record):
                 return with_tried_ports(_("No request from the client reached the broker."), record)
+        if requests and not screen.strip():
+            return _(
+                "After its '{service}' request, the client sent nothing more and ignored what Coreto typed. Is its "
+                "main thread stuck, for example in the loop that receives publications?",
+                service=printable(body_of(requests[-1]).service),
+            )
         if not screen.strip():
             return _("The program sent no messages and no requests.")
         return _(

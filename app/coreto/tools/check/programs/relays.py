@@ -23,7 +23,7 @@ from coreto.roles.role import DRAIN_MAX
 from coreto.tools.check.dialects import WRITES, learn_request_names
 from coreto.tools.check.program_record import ProgramMessage, Subscribed, content_of, is_covered, number_at, topic_of
 from coreto.tools.check.programs.recorder import CheckRecorder
-from coreto.wire.codec import UndecodableError
+from coreto.wire.codec import UndecodableError, encode
 from coreto.wire.dialect import PLAIN, Dialect, write_in
 from coreto.wire.envelope import read, read_reply, write
 from coreto.wire.publication import read_publication
@@ -62,7 +62,8 @@ class Interference:
         self.repeat = b""
         """Deliver the publication that contains these bytes twice."""
         self.pass_only = b""
-        """Drop all publications that do not contain these bytes, until this is reset."""
+        """Drop all publications that do not contain these bytes, until this is reset. The others are samples of a
+        dialect, and pass unchanged."""
         self.lead = b""
         """Add `CLOCK_LEAD` to the Lamport timestamp of the publication that contains these bytes."""
 
@@ -236,14 +237,16 @@ class PublicationTap(Worker):
         timestamp."""
         interference = self._interference
         lead = CLOCK_LEAD if interference.lead and interference.lead in frames[-1] else 0
-        if not lead and interference.dialect.publications == PLAIN.publications:
+        rules = interference.dialect.publications
+        if interference.pass_only or (not lead and rules == PLAIN.publications):
             return tuple(frames)
         try:
             publication = read_publication(frames[0], frames[-1])
         except UndecodableError:
             return tuple(frames)
-        return write_in(
-            interference.dialect.publications,
-            msgspec.structs.replace(publication, clock=publication.clock + lead),
-            None,
-        )
+        publication = msgspec.structs.replace(publication, clock=publication.clock + lead)
+        if rules.format != "json":
+            return write_in(rules, publication, None)
+        # A dialect's JSON has no `data`, but a client may read the fields there, as it does in replies.
+        topic, body = write_in(msgspec.structs.replace(rules, format="msgpack"), publication, None)
+        return topic, encode(content_of(body).fields, "json")

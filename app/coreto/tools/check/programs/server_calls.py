@@ -113,7 +113,10 @@ class ProgramCaller:
                 if sender.style != original_style:
                     needs_own_field_names = sender.style.synonyms != original_style.synonyms
                     names = "own" if needs_own_field_names else ""  # details are strings; an empty one means false
-                    recorder.record_action("manner", evidence, service=service, names=names, **details)
+                    encoding = sender.style.encoding if sender.style.encoding != original_style.encoding else ""
+                    recorder.record_action(
+                        "manner", evidence, service=service, names=names, encoding=encoding, **details
+                    )
                 return True
             if failure.is_unanswered or deadline.is_over:
                 break

@@ -122,6 +122,12 @@ class ServerCopies:
             )
         )
 
+    def record_bound_ports(self, program: Program | None) -> None:
+        """Record the ports on which a copy listens. On a host of its own, binding the proxy's port raises no error."""
+        if program is not None and self.network is not None and self.network.uses_separate_hosts:
+            for port in listening_ports(program.pid):
+                self._recorder.record_action("binding", port=str(port))
+
     def _wants_loopback(self, program: Program) -> bool:
         """Whether a copy on a separate host seems to expect its peers at 127.0.0.1: its connections keep being refused,
         and no program has made a DNS lookup."""

@@ -338,6 +338,11 @@ class GroupSteps:
         if network is not None and network.sees_packets:
             time_exchange = group.sniffer.time_exchange
             group.keep_busy(recorder.scaled_timeout(CLOCK_SECONDS), time_exchange, messages=3 * self._sync_interval)
+            # The first message with a time may belong to the election. `clock` requests can only follow that.
+            for _round in range(2):
+                group.keep_busy(
+                    SETTLE_SECONDS, lambda record: time_exchange(record) != "other", messages=self._sync_interval + 1
+                )
             recorder.record_action(
                 "time exchanged", how=time_exchange(recorder.snapshot()), doubt=group.reason_for_doubt(refused_before)
             )

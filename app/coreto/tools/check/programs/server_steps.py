@@ -87,6 +87,7 @@ class ServerSteps:
             first.sender.clock = 0  # like a new client's; the server's clock must not go back
             if first.ask(service) is not None:
                 self._recorder.record_action("listed", first.sender.last_exchange, service=service, name=name)
+        group.copies.record_bound_ports(first.program)
         self._recorder.record_action("working")
 
     def _publish(self) -> None:

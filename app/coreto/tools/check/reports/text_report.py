@@ -26,6 +26,8 @@ HEADLINE_COLUMNS = 70
 BYTES_SHOWN = 22
 BUSY_SHARE = 0.1
 """The computer counts as busy if programs waited for a CPU during more than this share of the check."""
+_ONLY_JSON = '[publications]\nformat = "json"\n'
+"""The dialect of a program that differs from Coreto only in a way that the early parts of the assignment allow."""
 PROPOSAL = N_("Verdicts and points are only a proposal: the checker can be wrong, and the teacher decides the grade.")
 
 _COUNTS: dict[Result, str] = {
@@ -56,7 +58,7 @@ def report_lines(report: Report, journal: str = "", *, is_narrow: bool = False) 
                 )
                 yield ""
     yield from _open_lines(report, is_narrow=is_narrow)
-    yield from _system_lines(report) if isinstance(report, SystemReport) else _dialect_lines(report)
+    yield from _system_lines(report) if isinstance(report, SystemReport) else _program_lines(report)
     yield summary(report)
     if isinstance(report, CheckReport):
         yield from _conditions(report)
@@ -95,7 +97,7 @@ def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "", *, is_
     )
     if isinstance(report, CheckReport) and verdict.result == "fragile":  # the program is correct, so be brief
         if verdict.fix:
-            yield INDENT + " ".join([_("Fix:"), verdict.fix])
+            yield INDENT + " ".join([_fix_label(verdict), verdict.fix])
         return
     for lines in (list(evidence_lines(verdict)), _labelled(hints_for(verdict, report, journal))):
         if lines:
@@ -126,7 +128,7 @@ def hints_for(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tu
     repeat the check and show its messages."""
     hints = [(_("Tap:"), finding) for finding in verdict.findings]
     if isinstance(report, CheckReport) and verdict.fix and verdict.result != "ok":
-        hints.append((_("Fix:"), verdict.fix))
+        hints.append((_fix_label(verdict), verdict.fix))
     if verdict.result in EXPLAINED_RESULTS:
         if isinstance(report, SystemReport) and (advice := EVERY_RULE[verdict.rule].advice):
             hints.append((_("Fix:"), verdict.fix or _(advice)))
@@ -135,6 +137,10 @@ def hints_for(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tu
         if journal:
             hints.append((_("See:"), f"coreto open {journal}"))
     return hints
+
+
+def _fix_label(verdict: AnyVerdict) -> str:
+    return _("Optional:") if verdict.result in ("fragile", "differs") else _("Fix:")
 
 
 def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
@@ -209,8 +215,16 @@ def _system_lines(report: SystemReport) -> Iterator[str]:
     yield _(PROPOSAL)
 
 
-def _dialect_lines(report: CheckReport) -> Iterator[str]:
-    if report.dialect:
+def _program_lines(report: CheckReport) -> Iterator[str]:
+    for action in report.record.actions("dialled")[:1]:
+        yield f"{MARKS['fragile']} " + _(
+            "The server binds port {port}, so Coreto connected to it directly. To work behind a broker, it must "
+            "connect to port 5556 instead.",
+            **action.details,
+        )
+        yield ""
+    # A program that breaks a rule needs that rule's fix, not a way around it.
+    if report.dialect not in ("", _ONLY_JSON) and not report.count("wrong"):
         yield _("The program uses its own names or formats. These settings let Coreto exchange messages with it:")
         yield ""
         yield from (f"{INDENT}{line}" for line in report.dialect.splitlines())
@@ -299,12 +313,6 @@ def _whole_content(message: ProgramMessage) -> str:
 
 
 def _conditions(report: CheckReport) -> Iterator[str]:
-    for action in report.record.actions("dialled")[:1]:
-        yield _(
-            "The server binds port {port}, so Coreto connected to it directly. To work behind a broker, it must "
-            "connect to port 5556 instead.",
-            **action.details,
-        )
     if report.restrictions:
         yield _("Limits during the check: {limits}.", limits=", ".join(report.restrictions))
     if report.stalled_seconds > BUSY_SHARE * report.seconds:

@@ -1,9 +1,10 @@
 """Advice that several rules share: where Coreto was listening, and what a well-known ZeroMQ error means.
 
-The functions read two actions of `programs/checker.py`:
+The functions read these actions of `programs/checker.py` and `programs/server_copies.py`:
 
     listening     the ports of the `broker`, the `proxy` and, for a server, the `reference`
     connecting    a program tried to connect to `port`; only an enclosed check sees this
+    binding       a server listens on `port` of its own host
 """
 
 from __future__ import annotations
@@ -30,6 +31,20 @@ def has_tried(record: ProgramRecord, role: str) -> bool:
     return any(action.details[role] in tried_ports(record) for action in record.actions("listening"))
 
 
+def has_tried_wrong_port(record: ProgramRecord) -> bool:
+    return bool(set(tried_ports(record)) - _own_ports(record))
+
+
+def _own_ports(record: ProgramRecord) -> set[str]:
+    return {port for action in record.actions("listening") for port in action.details.values()}
+
+
+def _binds(record: ProgramRecord, cause: str) -> bool:
+    """Whether the program was seen binding a port to which it should connect."""
+    bound_ports = {action.details["port"] for action in record.actions("binding")}
+    return bool(bound_ports & _own_ports(record) or _PORT_IN_USE.search(cause + record.output()))
+
+
 def with_tried_ports(sentence: str, record: ProgramRecord) -> str:
     ports = ", ".join(tried_ports(record))
     return (
@@ -37,8 +52,9 @@ def with_tried_ports(sentence: str, record: ProgramRecord) -> str:
     )
 
 
-def connection_advice(record: ProgramRecord, *roles: str) -> str:
-    """Return which socket belongs on which port, for these roles or for all that Coreto played."""
+def connection_advice(record: ProgramRecord, *roles: str, cause: str = "") -> str:
+    """Return which socket belongs on which port, for these roles or for all that Coreto played. `cause` may quote the
+    program's error."""
     for action in record.actions("listening"):
         is_server = "reference" in action.details
         sockets = {"broker": "REP" if is_server else "REQ", "proxy": "PUB" if is_server else "SUB", "reference": "REQ"}
@@ -48,11 +64,13 @@ def connection_advice(record: ProgramRecord, *roles: str) -> str:
                 port=action.details["broker"],
                 socket=sockets["broker"],
             )
-        places = (
+        places = ", ".join(
             _("{socket} to port {port} ({role})", socket=sockets[role], port=action.details[role], role=role)
             for role in roles or action.details
         )
-        return _("use connect, not bind, to reach the ports where Coreto listens: {places}", places=", ".join(places))
+        if _binds(record, cause):
+            return _("use connect, not bind, to reach the ports where Coreto listens: {places}", places=places)
+        return _("connect to the ports where Coreto listens: {places}", places=places)
     return ""
 
 
@@ -60,4 +78,4 @@ def error_advice(record: ProgramRecord, cause: str) -> str:
     """Return advice for the error that `cause` quotes from a program's output, if that error has only one meaning."""
     if _OUT_OF_TURN.search(cause):
         return _("a REQ or REP socket must take turns: exactly one reply for each request, in every branch of the code")
-    return connection_advice(record) if _PORT_IN_USE.search(cause) else ""
+    return connection_advice(record, cause=cause) if _PORT_IN_USE.search(cause) else ""

@@ -77,10 +77,10 @@ def _is_one_map(record: ProgramRecord) -> Iterator[Violation]:
 C1 = Rule(
     number="C1",
     demands=("envelope", "format"),
-    title=N_("Each request is one frame: a MessagePack map with 'service' and 'data'"),
+    title=N_("Each request is one frame: a map with 'service' and 'data'"),
     failure_title=N_("Your requests have the wrong format."),
     why=N_("Another group's server can only read your requests if both sides agree on the format."),
-    advice=N_("send each request as a single frame that contains only the MessagePack map"),
+    advice=N_("send each request as a single frame that contains only the encoded map"),
     example='socket.send(msgpack.packb({"service": "login", "data": {"user": "ana", "timestamp": t, "clock": 1}}))',
     judge=_is_one_map,
 )
@@ -168,8 +168,8 @@ def _has_timestamp_and_clock(record: ProgramRecord) -> Iterator[Violation]:
 C3 = Rule(
     number="C3",
     demands=("timestamp", "clock-field"),
-    title=N_("Every request has 'timestamp' and 'clock' in its data"),
-    failure_title=N_("A request is missing its timestamp or logical clock."),
+    title=N_("Every request has a 'timestamp' and, in later parts, a 'clock' in its data"),
+    failure_title=N_("A request is missing a required field."),
     why=N_("Without these two values, messages from different machines cannot be ordered."),
     advice=N_("send every request through one function, and add 'timestamp' and 'clock' there"),
     example='data["timestamp"] = time.time(); data["clock"] = clock',

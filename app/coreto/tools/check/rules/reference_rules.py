@@ -20,7 +20,8 @@ from coreto.wire.names import printable
 
 def _gives_unique_ranks(record: ProgramRecord) -> Iterator[Violation]:
     """Check that each name gets a unique, stable integer rank."""
-    yield from dialect_violations(record)
+    for violation in dialect_violations(record):
+        yield msgspec.structs.replace(violation, due_with="rank") if violation.demand == "envelope" else violation
     ranks: dict[str, tuple[int, ProgramMessage]] = {}
     for action in record.actions("ranked"):
         name = action.details["name"]
@@ -105,9 +106,8 @@ def _lists_live_servers(record: ProgramRecord) -> Iterator[Violation]:
                     fix=fix,
                 )
         if entries is None:
-            yield Violation(
-                _("The reply to 'list' has no field 'list' in 'data'."), action.evidence, demand="envelope", fix=fix
-            )
+            sentence = _("The reply to 'list' has no field 'list' in 'data'.")
+            yield Violation(sentence, action.evidence, demand="envelope", due_with="list", fix=fix)
         elif not all(isinstance(row, dict) and {"name", "rank"} <= set(row) for row in entries):
             sentence = _("Other references give each server as a map with 'name' and 'rank'.")
             yield Violation(sentence, action.evidence, "list", "differs", fix=fix)

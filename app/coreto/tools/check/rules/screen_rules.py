@@ -7,12 +7,20 @@ message counts as displayed if the token appears in the output.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator
 
 from coreto.texts import N_, _
 from coreto.tools.capture.meaning.words import pattern
-from coreto.tools.check.program_record import CheckerAction, ProgramMessage, ProgramRecord, body_of, error_lines
+from coreto.tools.check.program_record import (
+    CheckerAction,
+    ProgramMessage,
+    ProgramRecord,
+    body_of,
+    error_lines,
+    topic_of,
+)
 from coreto.tools.check.rules.advice import USE_MESSAGEPACK
 from coreto.tools.check.rules.judging import NotSeenError, Violation
 from coreto.tools.check.rules.rule import Rule
@@ -24,6 +32,7 @@ COMPLAINT = pattern("complaint")
 """Matches words with which a client reports an error."""
 _RAW_BYTES = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
 """Matches bytes that were printed without being decoded, in Python, Node.js, Java or C."""
+_USUAL_PUBLICATIONS = {"publications": {"format": "msgpack"}}
 
 
 def is_raw(output: str) -> bool:
@@ -62,7 +71,8 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
                 format=action.details["format"],
             )
             yield Violation(sentence, evidence, demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
-        else:
+        # A client that asks in JSON got JSON first, and may well read Coreto's usual publications instead.
+        elif not (_is_json(evidence) and json.loads(action.details["dialect"]) == _USUAL_PUBLICATIONS):
             yield Violation(_("The client only displays publications that use its own field names."), result="differs")
         return
     user = last.details["user"]
@@ -84,12 +94,31 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
             _("Instead of showing a publication, the client printed: {line}", line=printable(errors[0], 200))
         )
     else:
-        raise NotSeenError(
-            _(
-                "The client did not display a publication in any format that Coreto knows. Does it read its SUB socket "
-                "while it waits for input? If so, try it with its own server: the assignment leaves this format open."
-            )
-        )
+        raise NotSeenError(_why_nothing_appeared(evidence, record.output(first.time, last.time)))
+
+
+def _is_json(publications: tuple[ProgramMessage, ...]) -> bool:
+    return any(body_of(publication).encoding == "json" for publication in publications)
+
+
+def _why_nothing_appeared(publications: tuple[ProgramMessage, ...], output: str) -> str:
+    """Describe the publication that was sent, and the client's `output` after it."""
+    if not publications:
+        return ""
+    sent = _(
+        "The client subscribed to '{topic}', and was sent two frames: that topic as bytes, then a map in {encoding} "
+        "with 'user' and 'message'.",
+        topic=printable(topic_of(publications[0])),
+        encoding="JSON" if _is_json(publications) else "MessagePack",
+    )
+    if output.strip():
+        line = printable(_one_line(output), 200)
+        return f"{sent} " + _("Instead of showing a publication, the client printed: {line}", line=line)
+    return f"{sent} " + _(
+        "Nothing appeared, nor in any other format that Coreto knows. Does it receive both frames, even while it waits "
+        "for input? Does it convert the topic to text before comparing it, and decode the second frame from its bytes? "
+        "Print any error that it catches."
+    )
 
 
 def _printed_after(record: ProgramRecord, action: CheckerAction) -> str:

@@ -148,6 +148,9 @@ def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
             fields = ", ".join(f"'{field}'" for field in FIELDS.get(action.details["service"], ("user",)))
             fix = _("read {fields} from the request's 'data'", fields=fields)
             yield Violation(sentence, action.evidence, demand="envelope", blocks=False, fix=fix)
+        if action.details.get("encoding") == "json":
+            sentence = _("The program only accepts '{service}' in JSON. In MessagePack: {said}", **action.details)
+            yield Violation(sentence, action.evidence, demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
     for call, reply in _answered_calls(record):
         if reply.encoding == "json":
             sentence = _("A reply was in JSON, not in MessagePack.")
@@ -168,6 +171,15 @@ def _has_name(listed: CheckerAction) -> bool:
 def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
     """Check that the server accepts valid requests, lists what it accepted, and uses the assignment's status words."""
     yield from dialect_violations(record)
+    # A bad reply to `login` explains a bad list of users, so it comes first. Services of later parts come last.
+    violations = [*_status_violations(record), *_list_violations(record)]
+    yield from sorted(violations, key=lambda violation: bool(violation.due_with))
+    yield from map(_rejection, record.actions("rejected"))
+    if not record.actions("working"):
+        raise NotSeenError
+
+
+def _list_violations(record: ProgramRecord) -> Iterator[Violation]:
     for action in record.actions("listed"):
         service = action.details["service"]
         reply = body_of(action.evidence[-1])
@@ -187,6 +199,9 @@ def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
                 found=printable(names),
             )
             yield Violation(sentence, action.evidence, service, "differs", fix=fix)
+
+
+def _status_violations(record: ProgramRecord) -> Iterator[Violation]:
     for call, reply in _answered_calls(record):
         service = body_of(call.request).service
         status = reply.data.get("status")
@@ -197,6 +212,8 @@ def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
                 status=repr(status),
                 good=STATUSES[service][0],
             )
+            if "status" not in reply.data:
+                sentence = _("The reply to '{service}' has no 'status' in 'data'.", service=service)
             fix = _(
                 "set 'status' in 'data' to exactly '{good}', or to 'erro' if you reject the request",
                 good=STATUSES[service][0],
@@ -204,9 +221,6 @@ def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
             yield Violation(
                 sentence, call.evidence, "status", due_with=_LATER_DEMANDS.get(service, ""), blocks=False, fix=fix
             )
-    yield from map(_rejection, record.actions("rejected"))
-    if not record.actions("working"):
-        raise NotSeenError
 
 
 S2 = Rule(
@@ -272,8 +286,8 @@ def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
 S3 = Rule(
     number="S3",
     demands=("timestamp", "clock-field", "clock-receive"),
-    title=N_("Every reply has a 'timestamp', and a 'clock' greater than the one in the request"),
-    failure_title=N_("A reply's timestamp or clock is missing or wrong."),
+    title=N_("Every reply has a 'timestamp' and, in later parts, a 'clock' greater than the request's"),
+    failure_title=N_("A required field of a reply is missing or wrong."),
     why=N_("The reply comes after the request, so its logical clock must be greater."),
     advice=N_("on receipt  clock = max(clock, received);  before sending  clock = clock + 1"),
     example='clock = max(clock, request["data"]["clock"]) + 1',
