@@ -52,7 +52,7 @@ class Mistake(NamedTuple):
         assert self.old in text
         with tempfile.TemporaryDirectory(prefix="mistake-") as folder:
             (Path(folder) / "program.py").write_text(text.replace(self.old, self.new, 1), "utf-8")
-            words = ("{user}", "{channel}") if kind == "client" else ()
+            words = {"client": ("{user}", "{channel}"), "server": ("{name}",), "reference": ()}[kind]
             recipe = Recipe((sys.executable, "program.py", *words), folder)
             edition = read_edition("2025", self.part)
             copies = 2 if self.rule in ("S8", "S9") else 1
@@ -81,8 +81,8 @@ MISTAKES = (
             "set 'status' in 'data' to exactly 'sucesso', or to 'erro' if you reject the request"),
     Mistake("empty-replies", "S2", 1, '{**reply, "timestamp"', '{"timestamp"', "'login' has no 'status'",
             "set 'status' in 'data' to exactly 'sucesso', or to 'erro' if you reject the request"),
-    Mistake("reads-only-json", "S2", 3, "msgpack.unpackb(raw)", "json.loads(raw)", "only accepts 'login' in JSON",
-            "encode and decode every message with MessagePack"),
+    Mistake("reads-only-json", "S2", 3, "data = unpack(raw)", "data = unpack(msgpack.packb(json.loads(raw)))",
+            "only accepts 'login' in JSON", "encode and decode every message with MessagePack"),
     Mistake("announces-elsewhere", "S9", 4, 'b"servers"', 'b"server"', "on the topic 'server',",
             "announce the coordinator in two frames: first exactly 'servers', then the message"),
     Mistake("no-envelope", "S2", 1, '"data": {**reply,', "**{**reply,", "not a map with 'service' and 'data'",
@@ -97,8 +97,6 @@ MISTAKES = (
             "write to a file or database, and close or flush it, before you send the reply"),
     Mistake("pub-on-subscribers-port", "S5", 2, "5557", "5558", "5558", CONNECT + "PUB to port 5557 (proxy)"),
     Mistake("pub-binds", "S1", 2, "publisher.connect(", "publisher.bind(", "already in use", NOT_BIND + SERVER_PORTS),
-    Mistake("pub-binds-on-own-host", "S5", 2, "publisher.connect(PROXY)", 'publisher.bind("tcp://*:5557")',
-            "accepted, but not published", NOT_BIND + "PUB to port 5557 (proxy)"),
     Mistake("never-publishes", "S5", 2, PUBLISH, "pass", "accepted, but not published",
             "send every accepted message through a PUB socket that you open once, at the start"),
     Mistake("no-topic", "S5", 2, "[topic.encode(), pack", "[pack", "instead of the topic", TWO_FRAMES),

@@ -72,7 +72,7 @@ def listen():
             print(frames)
             continue
         said = (json.loads if HAS("reads-json") else msgpack.unpackb)(frames[1])
-        said = said["data"] if HAS("reads-data") else said
+        said = {"user": said["data"].get("src"), **said["data"]} if HAS("reads-data") else said
         if HAS("wants-publication") and said["service"] not in ("publication", "private_message"):
             continue
         if not HAS("ignores-published-clock"):
