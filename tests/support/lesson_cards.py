@@ -60,8 +60,9 @@ def in_chat(text):
     def check(page):
         expect(page.locator(".chat-said.pinned .chat-text")).to_have_text(text)
         expect(page.locator(".chat-said.pinned")).to_be_in_viewport(ratio=0.9)
-        boxes = page.locator(".chat-said").evaluate_all("(all) => all.map((one) => one.getBoundingClientRect())")
-        assert all(above["bottom"] <= below["top"] + 1 for above, below in pairwise(boxes))
+        # In one call, because a row that is removed between finding and measuring has an empty box.
+        boxes = page.evaluate("[...document.querySelectorAll('.chat-said')].map((one) => one.getBoundingClientRect())")
+        assert all(above["bottom"] <= below["top"] + 1 for above, below in pairwise(boxes)), boxes
 
     return check
 
