@@ -180,7 +180,22 @@ function checkResumption() {
   assert.equal(world.shown.card, 2, "the lesson does not continue where the learner stopped");
 }
 
+/** A teacher injects a fault by hand, and the next card, which has no task, is about it. */
+function checkFaultBetweenCards() {
+  const world = new World(0);
+  world.press("start", { lesson: "failover", card: 1 });
+  world.work();
+  world.player.isAlone = false;
+  world.press("advance");
+  world.work();
+  world.inject();
+  world.press("advance");
+  while (world.effect) world.effect = world.player.resume(world[world.effect.kind](world.effect));
+  assert.equal(world.journal[world.player.picture.moment].at(-1), "fault", "the class does not see the fault");
+}
+
 checkResumption();
+checkFaultBetweenCards();
 const failures = [];
 for (let seed = 1; seed <= seeds; seed += 1) {
   const world = new World(seed);

@@ -223,9 +223,11 @@ function* show(player, lesson, cardIndex, moment) {
 function* turnTo(player, cardIndex) {
   const { lesson, results, began } = shownBy(player);
   const card = player.lesson?.cards[cardIndex];
+  // For a class, a new card begins in the present, which the teacher may have prepared by hand.
+  const mayShowPast = player.isAlone || results.some((result) => result.card > cardIndex);
   if (results.some((result) => result.card === cardIndex)) {
     yield { kind: "present", wanted: { lesson, card: cardIndex, is_answered: true } };
-  } else if (card && !hasTask(card)) {
+  } else if (card && !hasTask(card) && mayShowPast) {
     yield* show(player, lesson, cardIndex, resultBefore(player, cardIndex)?.moment ?? began); // it explains the card before it
   } else if (cardIndex >= 0) {
     if (card && player.isAlone && needsCluster(card)) yield { kind: "restore", condition: needsOf(player, cardIndex) };
