@@ -52,6 +52,18 @@ def test_phones_do_not_show_the_answer_to_a_vote_and_forget_an_outage_that_is_ov
         expect(latecomer.page.locator(".chat-notice")).to_have_count(0)
 
 
+def test_teacher_can_chat_beside_a_card_about_something_else(browser):
+    with taught_cluster() as (cluster, _address), windows(browser) as window:
+        prof = window(cluster.address, PROJECTOR)
+        prof.page.evaluate("coreto.app.link.post('present', { lesson: 'failover', card: 1 })")
+        expect(prof.page.locator(".lesson-card.beside .lesson-advance")).to_be_enabled()
+        prof.page.click("[data-tab=chat]")
+        prof.enter("prof").say("hello")
+        prof.page.keyboard.type("no a 1\n")
+        prof.sees("no a 1")
+        expect(prof.page.locator(".lesson-card.asking")).to_have_attribute("data-card", "1")
+
+
 def test_plan_opens_at_the_current_card(browser):
     with taught_cluster() as (cluster, address), windows(browser) as window:
         prof = window(cluster.address, PROJECTOR)

@@ -5,6 +5,7 @@ import pytest
 from playwright.sync_api import expect
 
 from coreto.page.teaching.classroom import CardState, Classroom, _Presentation
+from coreto.teaching.lesson_file import read_plan
 from coreto.texts import LANGUAGES
 from tests.support.gallery import CLASSROOM, SIZES, Screen, replaying_tab, show, situations
 from tests.support.shipped_lessons import shipped_lessons
@@ -43,6 +44,11 @@ CUT_TITLES = """(titles) => titles
 def show_card(page, folder, name, index, *, has_phones):
     """Send the web interface what Coreto sends for a card."""
     versions = {lang: lesson for lang in LANGUAGES for lesson in shipped_lessons(lang) if lesson.name == name}
+    show_own_card(page, folder, versions, index, has_phones=has_phones)
+
+
+def show_own_card(page, folder, versions, index, *, has_phones):
+    name = versions["en"].name
     classroom = Classroom(folder)
     presentation = classroom._presentations[name] = _Presentation(versions)
     classroom._current = presentation.update_card(CardState(name, index, cast=CAST))
@@ -108,3 +114,52 @@ def test_links_beside_a_lesson_do_not_truncate_its_title(browser):
         for width, height in SIZES:
             page.set_viewport_size({"width": width, "height": height})
             assert page.locator("[data-lesson] h3").evaluate_all(CUT_TITLES) == [], width
+
+
+OWN_LESSON = """<!-- lesson format 3 -->
+# Mine
+
+### A bank keeps its accounts on three servers, and a follower crashes during a transfer. What does the customer see?
+
+- A: The transfer is confirmed, because two servers are still a majority
+- B: The transfer is refused, because every server must store it first
+- C: The transfer waits until the crashed server has copied the log
+- D: The transfer is confirmed, but lost when the server comes back
+- E: It depends on the server that the broker happens to choose
+
+**Answer A · Log.** A majority is enough.
+
+### What does bia print?
+
+```python
+print(max(clock, received) + 1)
+```
+
+- A: 2
+- B: 3
+
+```sandbox
+send ana bia
+?
+deliver ana bia
+```
+
+**Answer A · Lamport.** One more than the message.
+
+## Terms
+
+- **quorum:** more than half of the voters.
+"""
+
+
+def test_own_lesson_shows_a_class_its_choices_code_and_terms(browser, tmp_path):
+    versions = dict.fromkeys(LANGUAGES, read_plan("mine", OWN_LESSON).lesson)
+    with replaying_tab(browser, TIGHTEST, device_scale_factor=0.25) as page:
+        next(situations(page, "three"))
+        show_own_card(page, tmp_path, versions, 0, has_phones=True)
+        assert page.evaluate(CLIPPED, ".lesson-choice, .lesson-card h1, .lesson-invitation > b") == []
+        show_own_card(page, tmp_path, versions, 1, has_phones=True)
+        expect(page.locator(".lesson-card.beside pre")).to_have_text("print(max(clock, received) + 1)")
+        show_own_card(page, tmp_path, versions, 2, has_phones=True)
+        expect(page.locator(".lesson-terms")).to_contain_text("more than half")
+        expect(page.locator("main h1:visible")).to_have_id("lesson-question")

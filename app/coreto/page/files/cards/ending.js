@@ -20,9 +20,14 @@ import { challengeNow, mayPresent, presenter, send } from "./presenter.js";
 const LINE_CHARACTERS_MAX = 200;
 
 /** @param {{ lesson: Lesson }} props */
+const Glossary = ({ lesson }) =>
+  lesson.terms.length > 0 &&
+  html`<div class="lesson-glossary"><h2>${lessonTexts().terms}</h2><${Terms} lesson=${lesson} /></div>`;
+
+/** @param {{ lesson: Lesson }} props */
 const Summary = ({ lesson }) =>
   html`<ul class="lesson-summary">${lesson.summary.map((text) => html`<li><span class="ok"><${Icon} name="ok" /></span><span>${marked(text)}</span></li>`)}</ul>
-    ${lesson.terms.length > 0 && html`<div class="lesson-glossary"><h2>${lessonTexts().terms}</h2><${Terms} lesson=${lesson} /></div>`}`;
+    <${Glossary} lesson=${lesson} />`;
 
 /** The function comes from the running program, so it is never out of date. @param {{ code: import("./types.js").Term }} props */
 function Code({ code: { name, meaning, code: file } }) {
@@ -112,7 +117,8 @@ export function EndingPage({ lesson }) {
     challenge: () => card && html`<${Challenge} card=${card} />`,
     code: () => lesson.code && html`<${Code} code=${lesson.code} />`,
     sheet: () =>
-      html`<${Sheet} lesson=${lesson} /><${PuzzlesOf} lesson=${lesson.name} /><${ExercisesOf} lesson=${lesson.name} />`,
+      html`<${Sheet} lesson=${lesson} />${!lesson.summary.length && html`<${Glossary} lesson=${lesson} />`}
+        <${PuzzlesOf} lesson=${lesson.name} /><${ExercisesOf} lesson=${lesson.name} />`,
     onward: () =>
       html`<ul class="lesson-summary">${lesson.onward.map((text) => html`<li>→ <span>${marked(text)}</span></li>`)}</ul>`,
   };

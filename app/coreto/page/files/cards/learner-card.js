@@ -80,10 +80,11 @@ function Explanation({ card }) {
 /** The explanation of a question makes room for its answer. @param {{ card: Card, shown: Presented, isLast: boolean }} props */
 function Body({ card, shown, isLast }) {
   const showsExplanation = isOpen() || page.tab === "learn" || (!card.choices.length && !player.notes.step);
+  const showsCode = page.tab === "learn" || (isOpen() && card.before && page.tab !== "sockets"); // that tab has its own
   return html`<div class="lesson-text" tabindex="0" role="group" aria-labelledby="lesson-question" key=${[shown.card, isOpen(), player.notes.step].join()}>
       ${isAlone() && showsExplanation && html`<${Explanation} card=${card} />`}
       <h1 id="lesson-question">${marked(card.sentence)}</h1>
-      ${card.shown && page.tab === "learn" && html`<pre tabindex="0"><code>${card.shown}</code></pre>`}
+      ${card.shown && showsCode && html`<pre tabindex="0"><code>${card.shown}</code></pre>`}
       ${isAsking() && html`<${Choices} card=${card} mine=${player.notes.predictions[shown.card]} />`}
       ${isOpen() ? (!isAsking() || mustWait()) && html`<${Action} card=${card} />` : html`<${Answered} card=${card} shown=${shown} />`}
       ${!isAlone() && html`<${Voting} card=${card} shown=${shown} />`}
