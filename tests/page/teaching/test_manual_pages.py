@@ -141,6 +141,9 @@ def test_plan_has_no_source_text(site, name):
         r"\{#?(coordinator|followers?|majority|minority|critical|voters|servers|down)\}", text_of(answer)
     )
     assert not re.search(r"language-(check|sandbox|script)|<code>&gt; |lesson format", answer.body.decode())
+    for action in re.findall(r"<blockquote>\s*<p><strong>.*?</strong>(.*?)</p>", answer.body.decode(), re.DOTALL):
+        assert action.endswith("."), action
+        assert not re.search(" /[a-z]" if lang == "en" else " /[a-z]|coordinator", action), action
     cards = PAGES[name].decode().count("\n### ")
     assert re.findall(r'id="card-(\d+)"', answer.body.decode()) == [str(number + 1) for number in range(cards)]
 

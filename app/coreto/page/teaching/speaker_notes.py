@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from coreto.prompt.commands import command_named
 from coreto.teaching.lesson import Plan
 from coreto.teaching.lesson_blocks import Block, code_lines, read_blocks
+from coreto.teaching.lesson_cards import QUESTION_MARK
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE, PLACEHOLDER, ServersByRole, with_names
 from coreto.texts import N_, _
 
@@ -36,7 +37,7 @@ SENTENCES = {
     "heartbeat": N_("{first} starts sending heartbeats."),
     "wait": N_("{first} seconds pass."),
     "list": N_("{first} asks for the list of servers."),
-    "?": N_("The class sees the picture up to here. Then:"),
+    QUESTION_MARK: N_("Then, with the result:"),
 }
 """What a command or a sandbox's move does, by its first word. The fields are the words after it."""
 
@@ -84,6 +85,10 @@ def _with_names(text: str, servers: ServersByRole) -> str:
 
 def _in_words(block: Block, servers: ServersByRole) -> str:
     lines = [line.text.removeprefix("> ") for line in code_lines([block], block.mark)]
+    if block.mark == "script" and len(lines) > 1:  # its first line is shown beside the question
+        lines.insert(1, QUESTION_MARK)
+    if block.mark and lines[-1:] == [QUESTION_MARK]:
+        lines.pop()
     sentences = " ".join(_with_names(_sentence(line, block.mark), servers) for line in lines)
     label = _("In the picture:") if block.mark else _("Coreto does this:")
     return f"\n> **{label}** {_escaped(sentences)}\n"
@@ -91,8 +96,11 @@ def _in_words(block: Block, servers: ServersByRole) -> str:
 
 def _sentence(line: str, mark: str) -> str:
     verb, *words = line.split() or [""]
+    descriptions = {"all": _("the servers that are down"), "coordinator": _("the coordinator")}
     first, second, *rest = [*words, "", ""]
-    if mark == "script":
+    if mark == "":
+        first, second = descriptions.get(first, first), descriptions.get(second, second)
+    if mark == "script" and line != QUESTION_MARK:
         return _("Chapter {number} of the simulation {name}.", number=first, name=verb)
     if mark == "" and not line.startswith("/"):
         return _("Send the message “{text}”.", text=line)
@@ -100,9 +108,10 @@ def _sentence(line: str, mark: str) -> str:
         verb = command.name
     if verb == "heal" and second:
         return _("Reconnect {first} and {second}.", first=first, second=second)
+    if verb == "show" and words == ["lamport", "on"]:
+        return _("Show each message's Lamport timestamp.")
     if verb.lower() not in SENTENCES:
         return _("Run {command}.", command=line)
-    first = {"all": _("the servers that are down"), "coordinator": _("the coordinator")}.get(first, first)
     return _(SENTENCES[verb.lower()], first=first, second=second, rest=" ".join(rest).strip(), all=" ".join(words))
 
 
