@@ -48,6 +48,7 @@ My note on {homework}, with [the lab](../lab.md).
 ```
 > /restart {down}
 > /drop s1 s2 10%
+> /partition {voters}
 ```
 
 **Log.** It copies what it missed.
@@ -153,7 +154,8 @@ def test_own_plan_says_actions_in_words_and_keeps_the_notes(site):
     assert (
         "1. s1 dies. Can we still write? A: Yes B: No Coreto does this: Kill s1. Send the message “<b>oi</b> *so*”. "
         "Answer A · Log. 2 of 3 are enough. My note on {homework}, with the lab. who what ana 1 "
-        "2. It returns. Coreto does this: Restart the servers that are down. Run /drop s1 s2 10%."
+        "2. It returns. Coreto does this: Restart the servers that are down. Run /drop s1 s2 10%. "
+        "Cut s1, s2 and s3 off from each other."
     ) in text_of(answer)
     assert b'<a href="../../manual/docs/en/lab.md">the lab</a>' in answer.body
     assert b"<table>" in answer.body

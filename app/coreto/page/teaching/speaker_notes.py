@@ -108,6 +108,8 @@ def _sentence(line: str, mark: str) -> str:
         verb = command.name
     if verb == "heal" and second:
         return _("Reconnect {first} and {second}.", first=first, second=second)
+    if verb == "partition" and PLACEHOLDER.fullmatch(" ".join(words)):
+        return _("Cut {first} off from each other.", first=first)
     if verb == "show" and words == ["lamport", "on"]:
         return _("Show each message's Lamport timestamp.")
     if verb.lower() not in SENTENCES:
