@@ -1,5 +1,7 @@
 """What somebody alone needs from a lesson's file, and the bookmark that Coreto keeps."""
 
+import re
+
 import pytest
 
 from coreto.page.teaching.progress import FILE_NAME, Progress, ProgressFile
@@ -22,6 +24,13 @@ def test_built_in_lessons_explain_every_wrong_answer_and_have_a_summary_and_a_ch
     lines = function_in(source_of(lesson.code.code).decode(), lesson.code.name).splitlines()
     assert 2 < len(lines) <= 17, "the code fits a screen of 1280 x 720"
     assert max(map(len, lines)) <= 105, "the code fits a screen of 1280 x 720"
+
+
+@pytest.mark.parametrize("lesson", [*OURS["en"], *OURS["pt"]], ids=lambda lesson: lesson.name)
+def test_code_slide_explains_only_names_that_its_function_has(lesson):
+    function = function_in(source_of(lesson.code.code).decode(), lesson.code.name)
+    names = re.findall(r"`([^`]+)`", lesson.code.meaning)
+    assert [name for name in names if not re.search(rf"\b{re.escape(name)}\b", function)] == []
 
 
 def test_lesson_example_messages_differ_between_english_and_portuguese():
