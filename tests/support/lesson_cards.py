@@ -122,6 +122,45 @@ def hides_the_rollback(page):
     expect(page.locator("main")).not_to_contain_text(re.compile("but lost|replaced|rolled back"))
 
 
+def count_under(index, text):
+    return lambda page: expect(page.locator(f'.count[data-index="{index}"]')).to_have_text(text)
+
+
+def shows_no_lost_entry(page):
+    expect(page.locator(".log-grid .entry.open")).to_have_count(0)
+
+
+def shows_one_epoch(page):
+    expect(page.locator(".log-grid.one-epoch")).to_be_visible()
+
+
+def shows_no_correction(page):
+    expect(page.locator(".dial")).not_to_have_count(0)
+    expect(page.locator(".dials :is(.before, .move):visible")).to_have_count(0)
+
+
+@contextmanager
+def large_text(page):
+    page.locator("button.letters").dispatch_event("click")
+    yield
+    page.locator("button.letters").dispatch_event("click")
+
+
+def with_large_text(check):
+    def check_large(page):
+        with large_text(page):
+            expect(page.locator("html.large")).to_be_attached()
+            page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
+            check(page)
+
+    return check_large
+
+
+def shows_the_whole_function(page):
+    hidden = "(code) => [code.scrollWidth - code.clientWidth, code.scrollHeight - code.clientHeight]"
+    assert page.locator(".lesson-source").evaluate(hidden) == [0, 0]
+
+
 def numbers(*values):
     return lambda page: expect(page.locator(".event .value")).to_have_text(list(map(str, values)))
 
@@ -175,7 +214,7 @@ FIXED_PICTURES = {
     ("publish-subscribe", 8): [hides("down"), route_is_lit],
     ("clocks", 0): [has(".lesson-answer", "10:00:01")],
     ("clocks", 3): [headline("all are off by +")],
-    ("clocks", 4): [hides("off by"), dial("s1", r"0\.0", r"was \+(5\.0|4\.9)")],
+    ("clocks", 4): [hides("off by|nothing to correct"), dial("s1", r"0\.0", r"was \+(5\.0|4\.9)")],
     ("two-coordinators", 0): [
         roofs(".log-grid", "s2", "s3"),
         headline("each claim to be coordinator"),
@@ -185,11 +224,16 @@ FIXED_PICTURES = {
     ("two-coordinators", 2): [
         marked_on("y", "s1", "s2"),
         headline("committed"),
+        count_under(4, "x: 1 of 3"),
         hides_the_rollback,
         roofs(".log-grid", "s2", "s3"),
     ],
     ("two-coordinators", 3): [headline("“x” was never committed and was rolled back"), roofs(".log-grid", "s2")],
-    ("two-coordinators", 4): [headline("“x” is on 4 of 5 disks"), marked_on("x", "s1", "s2", "s3", "s4")],
+    ("two-coordinators", 4): [
+        headline("“x” is on 4 of 5 disks"),
+        marked_on("x", "s1", "s2", "s3", "s4"),
+        with_large_text(count_under(4, "1 of 5")),
+    ],
     ("two-coordinators", 5): [headline("“x” is on 2 of 5 disks, but lost"), has(".legend", "epoch 3.s5, led by s5")],
     ("bully", 0): coordinators_by_rule("s2", "s2"),
     ("bully", 1): coordinators_by_rule("s3", "s3"),
@@ -202,7 +246,11 @@ FIXED_PICTURES = {
     ("vector-clocks", 2): [has(".cards .selected", "max((0,1,0), (2,0,0)) + (0,1,0) = (2,2,0)")],
     ("vector-clocks", 3): [has(".event.selected", "2,3,1"), has(".event.past >> nth=0", "1,0,0")],
     ("vector-clocks", 4): [has(".cards", "(3,0,0) and (2,3,1): each is larger in some position")],
-    ("own-client", 1): [has(".stage", "proxy"), writes_go_only_to_the_coordinator],
+    ("own-client", 1): [
+        has(".stage", "proxy"),
+        has(".lesson-why", "Yours would lack the line"),
+        writes_go_only_to_the_coordinator,
+    ],
     ("own-client", 2): [has(".cards .selected", "7 + 1 = 8"), has(".event.receive >> nth=-1", "max(2,7)")],
 }
 """What the tab must show after a card on any cluster, for the card's answer to be true."""
@@ -211,10 +259,13 @@ QUESTION_PICTURES = {
     ("first-chat", 3): [has(".chat-heading h1", "geral"), hides("what time is it")],
     ("request-reply", 2): [holds(s1="m1", s2="nothing")],
     ("request-reply", 5): [has(".wire-bytes", "café"), hides("c3 a9")],
-    ("two-coordinators", 3): [has(".log-grid [data-server=s3]", "x"), hides_the_rollback],
+    ("publish-subscribe", 4): [has("main", "s2 dies"), holds(s3="nothing")],
+    ("clocks", 2): [shows_no_correction],
+    ("partition", 4): [shows_no_lost_entry],
+    ("two-coordinators", 3): [has(".log-grid [data-server=s3]", "x"), count_under(4, "x: 1 of 3"), hides_the_rollback],
     ("two-coordinators", 4): [marked_on("x", "s1", "s2"), has("[data-server=s5] .number >> nth=-1", "2")],
     ("bully", 3): [*coordinators_by_rule("s2 s3", "s2"), has("[data-rule=bully] .cut-off", "s3")],
-    ("vector-clocks", 2): [numbers("1,0,0", "2,0,0", "0,1,0")],
+    ("vector-clocks", 2): [numbers("1,0,0", "2,0,0", "0,1,0"), has("#lesson-question", "receiving adds 1")],
     ("vector-clocks", 4): [has(".event.selected", "3,0,0"), hides("[Cc]oncurrent")],
 }
 """The facts that stand beside a question, and the answers that do not."""
@@ -258,9 +309,14 @@ class Run:
             ("partition", 0): [
                 marked_on("we have quorum", *self.majority, *self.learners),
                 self._on_disks("we have quorum", len(self.majority)),
+                shows_one_epoch,
             ],
             ("partition", 1): [marked_on("we have quorum", *self.servers)],
-            ("partition", 2): [marked_on("who leads now?", *self.others), roofs(".log-grid", self.voters[-2])],
+            ("partition", 2): [
+                marked_on("who leads now?", *self.others),
+                roofs(".log-grid", self.voters[-2]),
+                shows_no_lost_entry,
+            ],
             ("partition", 3): [
                 has(".health", f"No majority · 1 of {self.count}"),
                 has(".promises", "3 of 5"),
@@ -359,7 +415,7 @@ def _give_lesson(name, room, prof, students, phones, talks_long):
                     check(page)
         expect(page.locator(".lesson-advance")).to_contain_text("Finish" if card is lesson.cards[-1] else "Next card")
         click_to_the_next_card(page, card)
-    click_through_the_ending(page, lesson)
+    click_through_the_ending(prof, lesson, label)
     photograph(prof, f"{label}-sheet", phones)
     page.locator(".lesson-top").get_by_role("button", name="End the lesson").click()
     expect(page.locator("[data-lesson]")).to_have_count(len(LESSONS))
@@ -388,10 +444,15 @@ def click_to_the_next_card(page, card):
     press(page, "PageDown")
 
 
-def click_through_the_ending(page, lesson):
+def click_through_the_ending(prof, lesson, label):
+    page = prof.page
     expect(page.locator(".lesson-terms a")).to_have_count(len(lesson.terms))
     for ending in ("summary", "challenge", "code", *["sheet"] * len(lesson.sheet)):
         expect(page.locator(f".lesson-card.{ending} .lesson-onward:enabled")).to_be_visible()
+        if ending == "code":
+            expect(page.locator(".lesson-source")).to_be_visible()
+            photograph(prof, f"{label}-code")
+            with_large_text(shows_the_whole_function)(page)
         page.keyboard.press("PageDown")
     expect(page.locator(".lesson-sheet li p")).to_have_count(len(lesson.sheet))
     expect(page.locator(".lesson-sheet li p").last).to_be_in_viewport()
@@ -452,6 +513,8 @@ def photograph(prof, name, phones=()):
         for language in ("PT", "EN"):
             window.page.locator(".choices button, .phone-tools button", has_text=language).first.dispatch_event("click")
             window.picture(f"{name}{suffix}.{language.lower()}")
+            if window is prof and language == "PT":
+                with_large_text(lambda _page: prof.picture(f"{name}.pt-large"))(prof.page)
             problems += unreadable_texts(window.page, ".chat *, .transit", unbroken_phrases)
         problems += accessibility_problems(window.page)
     Path(folder, f"{name}.txt").write_text("".join(f"{problem}\n" for problem in problems), "utf-8")

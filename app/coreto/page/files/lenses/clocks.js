@@ -69,7 +69,8 @@ function sentenceOf(round, phase, isSupposed) {
   if (phase === AVERAGE || phase === ADJUST) return phase === AVERAGE ? words.average(round.average) : words.adjust;
   if (isSupposed) return words.supposed;
   if (error) return words.movedWrong(round.number, liars, error);
-  if (phase === OVER) return round.clocks.some(wasMoved) ? words.corrected(round.number, liars) : words.quiet;
+  if (phase === OVER && round.clocks.some(wasMoved)) return words.corrected(round.number, liars);
+  if (phase === OVER) return dialsNow().some((dial) => beforeCard(dial) !== undefined) ? words.setFromOutside : words.quiet;
   if (round.tolerance > NARROW_SECONDS && !liars.length) return words.wide(NARROW_SECONDS, round.tolerance);
   return liars.length ? words.strike(liars) : words.noLiar;
 }

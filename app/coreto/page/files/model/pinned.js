@@ -1,6 +1,6 @@
 // The part of the log that a card shows: its own message stays in view, however much the class writes after it.
 
-import { commitOf } from "./log.js";
+import { commitOf, entryOf, standingOf } from "./log.js";
 
 /** @typedef {import("./types.js").Entry} Entry */
 /** @typedef {import("./history.js").History} History */
@@ -22,6 +22,22 @@ export function entryOfStored(history, { index, user }) {
 }
 
 /**
+ * End each log before an entry that will be rolled back. What somebody wrote to a coordinator just as it was cut off
+ * would be taken for the card's message.
+ * @param {import("./types.js").State} state
+ * @param {number[]} indexes
+ */
+function withoutLostEntries(state, indexes) {
+  const roles = { ...state.roles };
+  for (const role of Object.values(roles)) {
+    const entries = indexes.flatMap((index) => (index <= commitOf(state) && entryOf(state, role, index)) || []);
+    const lost = entries.find((entry) => standingOf(state, entry).verdict !== "committed");
+    if (lost && role.log) roles[role.name] = { ...role, log: { ...role.log, last: lost.index - 1 } };
+  }
+  return { ...state, roles };
+}
+
+/**
  * The columns for a card: the lesson's latest message, its earlier ones and the noops among them, and as many entries
  * before it as there is room for. The returned state knows these entries even after they have left the logs' ends.
  * @param {History} history
@@ -37,7 +53,10 @@ export function pinnedColumns(history, state, messages, count, isNoise = () => f
   const last = messageEntries.at(-1)?.index ?? commit + 1;
   const noops = noopsOf(history).filter(({ index }) => index >= first && index <= commit);
   const latestFirst = (/** @type {Entry} */ left, /** @type {Entry} */ right) => right.index - left.index;
+  // An epoch that ended before the lesson's first message would look like an election that the card has caused.
+  const epochStart = noopsOf(history).findLast(({ index }) => index < first)?.index ?? 0;
   const earlierEntries = history.writes.all
+    .filter(({ entry }) => entry.index >= epochStart)
     .filter(
       ({ entry, committed }) => committed < Infinity && entry.index < last && entry.kind !== "place" && !isNoise(entry),
     )
@@ -51,5 +70,6 @@ export function pinnedColumns(history, state, messages, count, isNoise = () => f
   const settled = new Map();
   for (const entry of byPriority)
     if (settled.size < count && !settled.has(entry.index)) settled.set(entry.index, entry);
-  return { state: { ...state, settled }, indexes: [...settled.keys()].sort((left, right) => left - right) };
+  const indexes = [...settled.keys()].sort((left, right) => left - right);
+  return { state: withoutLostEntries({ ...state, settled }, indexes), indexes };
 }

@@ -46,7 +46,10 @@ export const Dots = ({ plan, rem }) =>
   })}</div>`;
 
 /** @param {string} name */
-export const shownName = (name) => (name === CLIENTS ? networkTexts().people : name);
+export function shownName(name) {
+  if (name === CLIENTS) return networkTexts().people;
+  return name === "reference" && page.state.source.hasFixedRoles ? networkTexts().tap.kinds.reference : name;
+}
 
 /** A card about something that was clicked. @param {{ title: string, lines: (string | number)[], close: () => void }} props */
 export const About = ({ title, lines, close }) =>

@@ -57,7 +57,7 @@ function Node({ name, box, named }) {
   const hasPart = role.life !== "up" || role.contact === "silent" || (role.kind === "server" && page.state.source.hasParts);
   return html`<button class="node ${lookOf(role)} ${role.kind} ${isTall ? "" : "flat"} ${page.state.source.hasFixedRoles ? "" : "container"}" style=${styleOf(box)} title=${name}
     aria-pressed=${page.selected === name} data-role=${name} onClick=${() => toggleRole(name)}>
-    ${(wearsRoof(role) || isNamed) && html`<${Roof} />`}<b>${!isTall && role.life !== "up" && `${partOf(role)[0]} `}${name}</b>
+    ${(wearsRoof(role) || isNamed) && html`<${Roof} />`}<b>${!isTall && role.life !== "up" && `${partOf(role)[0]} `}${shownName(name)}</b>
     ${hasPart && html`<span class=${isTall ? partLook(role) : "unseen"}>${partOf(role)}</span>`}
     ${isNamed && role.life === "up" && html`<span class=${isTall ? "guess" : "unseen"}>${tapLensTexts().coordinator}</span>`}
   </button>`;

@@ -26,6 +26,7 @@ const en = {
   onlyWrong: (/** @type {string} */ name, /** @type {number} */ seconds) => `${name}'s clock is off by ${signed(seconds, 1)}, and there is no other to compare it with.`,
   movedWrong: (/** @type {number} */ number, /** @type {string[]} */ names, /** @type {number} */ seconds) => `Round ${number} moved ${listOf(names)}: now all are off by ${signed(seconds, 1)}.`,
   quiet: "The clocks agree: there was almost nothing to correct.",
+  setFromOutside: "The clocks were set from outside, not by Berkeley. They still agree.",
   corrected: (/** @type {number} */ number, /** @type {string[]} */ liars) =>
     liars.length ? `Round ${number} left ${listOf(liars)} out of the average and corrected ${liars.length > 1 ? "them" : "it"}.` : `Round ${number} moved each clock it measured to the average.`,
   ask: (/** @type {string} */ name) => `${name}, the coordinator, asks every server for its time.`,
@@ -85,6 +86,7 @@ const pt = {
   onlyWrong: (name, seconds) => `O relógio de ${name} tem desvio de ${signed(seconds, 1)}, e não há outro para comparar.`,
   movedWrong: (number, names, seconds) => `A rodada ${number} ajustou ${listOf(names)}: agora todos têm desvio de ${signed(seconds, 1)}.`,
   quiet: "Os relógios concordam: quase nada a corrigir.",
+  setFromOutside: "Os relógios foram acertados de fora, e não por Berkeley. Eles ainda concordam.",
   corrected: (number, liars) =>
     liars.length ? `A rodada ${number} deixou ${listOf(liars)} fora da média e ${liars.length > 1 ? "os" : "o"} corrigiu.` : `A rodada ${number} acertou pela média os relógios medidos.`,
   ask: (name) => `${name}, o coordenador, pergunta a hora a cada servidor.`,
