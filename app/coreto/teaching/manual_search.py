@@ -17,7 +17,8 @@ _CODE_BLOCK = re.compile(r"(^```.*?^```$)", re.MULTILINE | re.DOTALL)
 
 
 def matching_chapters(word: str, chapters: Sequence[Chapter], pages: Mapping[str, bytes]) -> list[tuple[Chapter, str]]:
-    """Return the chapters that mention a word, the best first, each with its first heading that has the word."""
+    """Return the chapters that mention a word, the best first, each with a line that has the word: its summary in the
+    index, or its first such heading. That line may be empty."""
     word = comparable(word)
     matches = []
     for chapter in chapters:
@@ -28,9 +29,11 @@ def matching_chapters(word: str, chapters: Sequence[Chapter], pages: Mapping[str
         has_section = bool(headings) and "/lessons/" not in chapter.path
         rank = (is_in_title, has_section, comparable(text).count(word))
         if any(rank):
-            matches.append((rank, chapter, headings[0] if has_section else ""))
+            summary = _LINK.sub(r"\1", chapter.summary).removeprefix(": ")
+            heading = headings[0] if has_section else ""
+            matches.append((rank, chapter, summary if word in comparable(summary) else heading))
     matches.sort(key=lambda match: match[0], reverse=True)
-    return [(chapter, heading) for _rank, chapter, heading in matches]
+    return [(chapter, line) for _rank, chapter, line in matches]
 
 
 def with_link_targets(text: str, page: Chapter, chapters: Sequence[Chapter], pages: Mapping[str, bytes]) -> str:

@@ -9,6 +9,7 @@ from coreto.output.markdown import COLUMNS_MAX, markdown_lines
 from coreto.prompt.interpreter.parse import parse
 from coreto.teaching import manual
 from coreto.teaching.manual import chapters, documents, questions
+from coreto.wire.names import comparable
 from tests.support.program import run
 
 pytestmark = pytest.mark.processes
@@ -66,6 +67,7 @@ def test_word_that_is_no_chapter_lists_the_chapters_that_mention_it(word, langua
     finished = run("guide", word, "--lang", language)
     assert finished.returncode == 2
     assert finished.stderr.splitlines()[1].split()[:3] == ["coreto", "guide", best]
+    assert comparable(word) in comparable(finished.stderr.splitlines()[1])
     answer = json.loads(run("guide", word, "--lang", language, "--json").stdout)
     assert (answer["status"], answer["matches"][0], word in answer["error"]) == (2, best, True)
 

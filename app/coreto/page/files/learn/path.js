@@ -24,7 +24,7 @@ function Further() {
 function Headline() {
   const { headline, reading } = learnTexts();
   return html`<div class="row wrapped"><h1>${headline}</h1>
-    <a class="end" href="manual/docs/${language()}/README.md" target="_blank">${reading.title}</a>
+    <a class="end" href="manual/docs/${language()}/README.md" target="_blank">${reading.title}</a><span aria-hidden="true">·</span>
     <a href="manual/${language()}/protocol" target="_blank">${reading.starters}</a></div>`;
 }
 
