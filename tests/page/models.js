@@ -232,6 +232,20 @@ const PROPERTIES = {
     }
   },
 
+  /** s3 was cut off just after a bot's message had reached its disk; s2 is elected, and stores the card's message. */
+  pinnedBesideLostEntry() {
+    const history = new History();
+    const first = [[1, "s3", 1, "noop"]];
+    const lost = [...first, [1, "s3", 2, "publish", "bot1", "geral"]];
+    const log = [...first, [2, "s2", 2, "noop"], [2, "s2", 3, "publish", "prof", "geral"]];
+    const told = [{ event: { event: "role_changed", name: "s2", state: "coordinator", epoch: 2, index: 2, time: 1 } }];
+    const reports = [report("s1", 1, log, 3), report("s2", 1, log, 3), report("s3", 1, lost, 1)];
+    history.add({ number: 1, time: 1, ways: [], clocks: {}, told, reports });
+    const { state, indexes } = pinnedColumns(history, history.newest, [{ index: 3, user: "prof", text: "oi" }], 5);
+    assert.deepEqual(indexes, [2, 3]);
+    assert.deepEqual([history.newest.roles.s3.log.last, state.roles.s3.log.last, state.roles.s1.log.last], [2, 1, 3]);
+  },
+
   held() {
     const message = (index) => ({ index, seq: index, place: HOME, user: "ana", text: "oi" });
     const messages = (first, last) => Array.from({ length: last - first + 1 }, (_, place) => message(first + place));

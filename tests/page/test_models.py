@@ -33,6 +33,10 @@ def test_lesson_message_stays_pinned_in_the_log_tab_even_if_no_server_reports_it
     assert model("pinned") == "holds"
 
 
+def test_card_leaves_out_what_a_cut_off_coordinator_stored_in_vain():
+    assert model("pinnedBesideLostEntry") == "holds"
+
+
 def test_lesson_messages_stay_visible_however_many_messages_students_send():
     assert model("held") == "holds"
 

@@ -42,6 +42,8 @@ def test_phones_do_not_show_the_answer_to_a_vote_and_forget_an_outage_that_is_ov
     with taught_cluster() as (cluster, address), windows(browser) as window:
         prof, phone, latecomer = window(cluster.address, PROJECTOR), window(address).enter("ana"), window(address)
         assert "error" not in cluster.run("/kill s2,s3")
+        expect(latecomer.page.locator(".chat-entrance")).to_contain_text("A message gets its ✓ when it is stored.")
+        latecomer.picture("join")
         status = phone.page.locator(".pill")
         for card, texts in ((2, ["No majority"]), (3, []), (5, ["No majority"])):  # the vote is on card 4
             prof.page.evaluate("(card) => coreto.app.link.post('present', { lesson: 'failover', card })", card)
