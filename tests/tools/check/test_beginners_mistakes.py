@@ -9,6 +9,7 @@ from typing import NamedTuple
 import pytest
 
 from coreto.tools.check.editions import read_edition
+from coreto.tools.check.programs.client_steps import BOT_SECONDS
 from coreto.tools.check.programs.report import CheckJob, CheckReport, Recipe
 from coreto.tools.check.programs.runner import run_enclosed
 from coreto.tools.check.reports.formats import report_data
@@ -79,8 +80,11 @@ MISTAKES = (
             "read 'user' from the request's 'data'"),
     Mistake("status-word", "S2", 1, '"sucesso"', '"success"', "was 'success'",
             "set 'status' in 'data' to exactly 'sucesso', or to 'erro' if you reject the request"),
-    Mistake("empty-replies", "S2", 1, '{**reply, "timestamp"', '{"timestamp"', "'login' has no 'status'",
-            "set 'status' in 'data' to exactly 'sucesso', or to 'erro' if you reject the request"),
+    Mistake("empty-replies", "S2", 1, '{**reply, "timestamp"', '{"timestamp"',
+            "'login' has no 'status' in 'data'. Fields in 'data': 'timestamp'.", ""),
+    Mistake("module-elsewhere", "S1", 1, "import zmq", "import zmq, in_parent_folder", "No module named",
+            "only the current folder is copied for the check: keep your own modules and node_modules inside it, and "
+            "install any missing library"),
     Mistake("reads-only-json", "S2", 3, "data = unpack(raw)", "data = unpack(msgpack.packb(json.loads(raw)))",
             "only accepts 'login' in JSON", "encode and decode every message with MessagePack"),
     Mistake("announces-elsewhere", "S9", 4, 'b"servers"', 'b"server"', "on the topic 'server',",
@@ -118,6 +122,11 @@ MISTAKES = (
             "After its 'login' request, the client sent nothing more", ""),
     Mistake("topic-not-decoded", "C10", 3, 'frames[0].decode(errors="replace"))', "frames[0]) or time.sleep(999)",
             "two frames: that topic as bytes, then a map in MessagePack", ""),
+    Mistake("error-quotes-publication", "C10", 3, "topic.chat.hear(frames)\n            topic.catch_up()",
+            'try: msgpack.unpackb(frames[-1]); clock += 1\n            except Exception as e: print("!", repr(e))',
+            "the client printed: ! UnboundLocalError", ""),
+    Mistake("ends-after-login", "C17", 1, "    channel = chat.ask(", "    return\n    channel = chat.ask(",
+            "Coreto expects it to keep running", ""),
     Mistake("request-field-name", "C2", 1, '"login", user=', '"login", username=', "You sent: 'username'",
             "put 'user' in the 'data' of this request"),
     Mistake("request-without-timestamp", "C3", 1, '"timestamp": time.time(), ', "", "missing 'timestamp'",
@@ -158,3 +167,18 @@ def test_time_in_every_reply_between_servers_is_not_a_mistake():
     old = '{"status": "OK", "coordinator": coordinator'
     report = Mistake("time-everywhere", "S8", 4, old, old + ', "time": time.time()', "", "").check()
     assert [verdict.result for verdict in report.verdicts] == ["ok"]
+
+
+@FURTHER
+def test_client_of_part_1_may_end_when_its_work_is_done():
+    require_enclosure()
+    report = Mistake("ends", "C17", 1, "    topics = {", "    return\n    topics = {", "", "").check()
+    assert [verdict.result for verdict in report.verdicts] == ["ok"]
+
+
+@pytest.mark.nightly("waits for a bot's longest pause")
+def test_client_that_hangs_after_several_requests_is_not_awaited_in_full_in_every_dialect():
+    require_enclosure()
+    report = Mistake("hangs", "C17", 2, "    topics = {", "    time.sleep(999)\n    topics = {", "", "").check()
+    assert "After its 'channel' request, the client sent nothing more" in report.verdicts[0].cause
+    assert report.seconds - report.stalled_seconds < 3 * BOT_SECONDS

@@ -3,6 +3,7 @@
 import json
 from xml.etree import ElementTree
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
@@ -135,3 +136,10 @@ def test_failure_report_includes_a_diagram_of_the_exchanged_messages(report):
     assert "<svg" in report_page(report)
     sent = [event for event in events_of(report) if isinstance(event, Sent)]
     assert {event.lane for event in sent} == {"clients", "broker", "proxy"}
+
+
+def test_busy_machine_is_mentioned_only_if_a_rule_did_not_pass(report):
+    failed = msgspec.structs.replace(report, stalled_seconds=report.seconds)
+    passed = msgspec.structs.replace(failed, verdicts=tuple(one for one in report.verdicts if one.result == "ok"))
+    assert "The machine was busy" in "\n".join(report_lines(failed))
+    assert "The machine was busy" not in "\n".join(report_lines(passed))

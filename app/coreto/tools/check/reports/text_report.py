@@ -10,7 +10,7 @@ import msgpack
 from coreto.texts import N_, _
 from coreto.tools.check.classes.group import Report
 from coreto.tools.check.program_record import ProgramMessage, body_of
-from coreto.tools.check.programs.report import CheckReport
+from coreto.tools.check.programs.report import CheckReport, exit_status
 from coreto.tools.check.reports.reading import reading_lines
 from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.judging import ProgramVerdict
@@ -315,5 +315,5 @@ def _whole_content(message: ProgramMessage) -> str:
 def _conditions(report: CheckReport) -> Iterator[str]:
     if report.restrictions:
         yield _("Limits during the check: {limits}.", limits=", ".join(report.restrictions))
-    if report.stalled_seconds > BUSY_SHARE * report.seconds:
+    if exit_status([report]) != 0 and report.stalled_seconds > BUSY_SHARE * report.seconds:
         yield _("The machine was busy: programs waited {seconds} s for a CPU.", seconds=report.stalled_seconds)

@@ -20,6 +20,7 @@ USE_ENVELOPE = N_("send a map with two keys: 'service', and 'data', which is a m
 
 _PORT_IN_USE = re.compile(r"already in use|EADDRINUSE")
 _OUT_OF_TURN = re.compile(r"accomplished in current state|EFSM")
+_MISSING_MODULE = re.compile(r"No module named|Cannot find (module|package)")
 
 
 def tried_ports(record: ProgramRecord) -> list[str]:
@@ -78,4 +79,9 @@ def error_advice(record: ProgramRecord, cause: str) -> str:
     """Return advice for the error that `cause` quotes from a program's output, if that error has only one meaning."""
     if _OUT_OF_TURN.search(cause):
         return _("a REQ or REP socket must take turns: exactly one reply for each request, in every branch of the code")
+    if _MISSING_MODULE.search(cause):
+        return _(
+            "only the current folder is copied for the check: keep your own modules and node_modules inside it, and "
+            "install any missing library"
+        )
     return connection_advice(record, cause=cause) if _PORT_IN_USE.search(cause) else ""

@@ -538,7 +538,8 @@ def _reads_replies(record: ProgramRecord) -> Iterator[Violation]:
     for action in record.actions("exited on reply"):
         if not record.actions("joins by creating") and outcome_of(body_of(action.evidence[-1])) is not False:
             sentence = _(
-                "The client stopped after a correct reply to '{service}'. {reason}",
+                "The client stopped after a correct reply to '{service}', but Coreto expects it to keep running. "
+                "{reason}",
                 service=printable(_service(action.evidence[0])),
                 reason=action.details["why"],
             )

@@ -32,6 +32,8 @@ COMPLAINT = pattern("complaint")
 """Matches words with which a client reports an error."""
 _RAW_BYTES = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
 """Matches bytes that were printed without being decoded, in Python, Node.js, Java or C."""
+_ERROR_OR_BYTES = re.compile(r"""(Error|Exception|ExtraData)[(:]|\bb['"].*timestamp""")
+"""Matches a line with an error, which may quote a publication, or with a whole publication as Python bytes."""
 _USUAL_PUBLICATIONS = {"publications": {"format": "msgpack"}}
 
 
@@ -41,9 +43,16 @@ def is_raw(output: str) -> bool:
     return _RAW_BYTES.search(output) is not None and ("timestamp" in output or "<Buffer " in output or "[B@" in output)
 
 
+def _message_lines(output: str, action: CheckerAction) -> list[str]:
+    """Return the lines that display a test message's token."""
+    return [
+        line for line in output.splitlines() if action.details["token"] in line and not _ERROR_OR_BYTES.search(line)
+    ]
+
+
 def is_shown(output: str, action: CheckerAction) -> bool:
     """Whether the output shows a test message's sender and token, rather than its raw bytes."""
-    return action.details["token"] in output and action.details["user"] in output and not is_raw(output)
+    return bool(_message_lines(output, action)) and action.details["user"] in output and not is_raw(output)
 
 
 # What the user sees.
@@ -77,7 +86,7 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
         return
     user = last.details["user"]
     token = last.details["token"]
-    line = next((line for line in _printed_after(record, last).splitlines() if token in line), "")
+    line = next(iter(_message_lines(_printed_after(record, last), last)), "")
     if is_raw(output):
         fix = _("decode the publication's second frame, and print its 'user' and 'message'")
         yield Violation(_("The client printed the bytes of a publication without decoding them."), evidence, fix=fix)
@@ -160,7 +169,7 @@ C10 = Rule(
 def _compares_topics(record: ProgramRecord) -> Iterator[Violation]:
     """Check that a client logged in as `ana` does not display a message for `anabela` (the "said aside" action)."""
     action = record.actions("said aside")[-1]
-    if action.details["token"] in record.output(action.time):
+    if _message_lines(record.output(action.time), action):
         sentence = _(
             "You subscribed only to '{topic}', but a message for '{other}' appeared.",
             other=action.details["other"],

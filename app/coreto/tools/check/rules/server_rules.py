@@ -212,12 +212,17 @@ def _status_violations(record: ProgramRecord) -> Iterator[Violation]:
                 status=repr(status),
                 good=STATUSES[service][0],
             )
-            if "status" not in reply.data:
-                sentence = _("The reply to '{service}' has no 'status' in 'data'.", service=service)
             fix = _(
                 "set 'status' in 'data' to exactly '{good}', or to 'erro' if you reject the request",
                 good=STATUSES[service][0],
             )
+            if "status" not in reply.data:
+                sentence = _(
+                    "The reply to '{service}' has no 'status' in 'data'. Fields in 'data': {fields}.",
+                    service=service,
+                    fields=", ".join(f"'{printable(key)}'" for key in reply.data) or _("none"),
+                )
+                fix = ""
             yield Violation(
                 sentence, call.evidence, "status", due_with=_LATER_DEMANDS.get(service, ""), blocks=False, fix=fix
             )
@@ -387,7 +392,7 @@ S5 = Rule(
     number="S5",
     demands=("publish", "direct", "display"),
     title=N_("The server publishes each message on the topic of its channel or recipient, with sender and text"),
-    failure_title=N_("A message does not reach the subscribers of its channel."),
+    failure_title=N_("A message is not published correctly."),
     why=N_("Clients subscribe only to the topics of their channels and to the topic with their own name."),
     advice=N_(
         "send two frames through the PUB socket: the channel or the recipient as topic, and the message in MessagePack"
