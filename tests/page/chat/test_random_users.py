@@ -14,6 +14,7 @@ PAST_FAILURES = [
     ("teacher", "choose red; draft; delete red; choose @bia; other_tab; choose @bia; send"),
     ("teacher", "choose @bia; network; other_tab; join geral; choose @bia; network; send"),
     ("teacher", "choose @bia; other_tab; network; message; draft; reload"),
+    ("phone", "choose red; slip typo; send; choose red; send"),
     ("phone", "slip typo; network; join geral; choose @bia; network; send"),
     ("phone", "refused_switch; choose geral; network; join @bia; draft; choose blue; network; choose geral; send"),
     ("prompt", "refused_switch; choose red; delete red; send; choose geral; network; send; logout"),

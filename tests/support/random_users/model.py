@@ -76,6 +76,8 @@ class Lesson:
         self.muted = ""
         self.meant = {}
         """The conversation of each marker, or None if it must not be sent."""
+        self.typed_in = {}
+        """For a marker that was held: the conversation that was open."""
         self.authors = {}
         """Who was logged in when each marker was typed on the device."""
         self.owed = set()
@@ -126,6 +128,10 @@ class Lesson:
     def draft(self):
         if self.device.editor().startswith(("/", "join")):  # a slip that has come back
             self._discard_draft()
+        # Held text stays in its conversation's editor. A user who chooses that one again sees it, and may send it.
+        for held in MARKER.findall(self.device.editor()):
+            if self.is_open and self.typed_in.get(held) == self.chosen:
+                self.meant[held] = self.chosen
         marker = self._marker(self.chosen)
         self.device.type(f"15h {marker} ")  # 1 is also the key that kills the coordinator
         return marker
@@ -338,6 +344,8 @@ class Lesson:
     def _marker(self, conversation, *, is_own=True):
         marker = f"T{len(self.meant)}x"
         self.meant[marker] = conversation
+        if conversation is None and self.held_in:
+            self.typed_in[marker] = self.held_in
         if is_own:
             self.owed.add(marker)
             self.authors[marker] = self.user
