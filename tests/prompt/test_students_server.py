@@ -3,6 +3,7 @@
 import pytest
 
 from coreto.client.errors import RefusedError
+from coreto.prompt.chat import own_messages
 from coreto.prompt.chat.open_conversation import join
 from coreto.prompt.interpreter.execute import execute
 
@@ -34,3 +35,17 @@ def test_channel_that_somebody_else_has_just_created_is_entered(person, chat, mo
     monkeypatch.setattr(chat, "create_channel", lose_the_race)
     join(person, "sala")
     assert person.open_conversation == "sala"
+
+
+@pytest.mark.parametrize("published", [(), ("dois",), ("um", "dois", "três")])
+def test_pasted_lines_appear_once_whichever_of_them_the_server_publishes(person, chat, message, monkeypatch, published):
+    monkeypatch.setattr(chat, "publish", lambda *_fields: {"status": "OK"})
+    monkeypatch.setattr(own_messages, "ARRIVAL_TIMEOUT", 0)
+    join(person, "geral")
+    lines = ["um", "dois", "três"]
+    for line in lines:
+        execute(person, line)
+    for line in published:
+        chat.deliver(message("geral", "ana", line, confirmed=False))
+    shown = [(one.message, one.is_own) for one in person.take_received()]
+    assert sorted(shown) == sorted((line, True) for line in lines)

@@ -23,8 +23,13 @@ ARRIVAL_TIMEOUT = 1.0
 REMEMBERED_MAX = 256
 """Maximum messages that are remembered until they arrive."""
 
-MessageKey = tuple[str, int]
-"""The channel of a message (or the recipient, if it is a direct message), and its `seq`."""
+MessageKey = tuple[str, int, str]
+"""The channel of a message (or the recipient, if it is a direct message), its `seq`, and its text if that is 0."""
+
+
+def _key(topic: str, seq: int, text: str) -> MessageKey:
+    """Behind a student's server every `seq` is 0, so only the text tells messages apart."""
+    return topic, seq, "" if seq else text
 
 
 class Origin(Enum):
@@ -80,12 +85,15 @@ class OwnMessages:
         """
         with self._lock:
             self._sending = None
-            if seq is None or self._arrived_before_reply == (topic, seq):
+            if seq is None:
+                return
+            key = _key(topic, seq, message.message)
+            if self._arrived_before_reply == key:
                 return
             if follows:
-                self._awaited[topic, seq] = _AwaitedMessage(message, time.monotonic() + ARRIVAL_TIMEOUT)
+                self._awaited[key] = _AwaitedMessage(message, time.monotonic() + ARRIVAL_TIMEOUT)
             else:
-                self._remember_shown((topic, seq))
+                self._remember_shown(key)
 
     def abandon(self, *, unknown: bool) -> None:
         """Record that the message was refused or, if `unknown` is true, that it may have been stored."""
@@ -98,14 +106,15 @@ class OwnMessages:
     def recognise(self, topic: str, seq: int, text: str) -> Origin:
         """Return where a message by this user was sent, which has arrived through the subscription. Call this once for
         each message."""
+        key = _key(topic, seq, text)
         with self._lock:
-            if (topic, seq) in self._already_shown:
-                del self._already_shown[topic, seq]
+            if key in self._already_shown:
+                del self._already_shown[key]
                 return Origin.ALREADY_SHOWN
-            if self._awaited.pop((topic, seq), None) is not None:
+            if self._awaited.pop(key, None) is not None:
                 return Origin.THIS_PROMPT
             if self._sending == _Outgoing(topic, text) and self._arrived_before_reply is None:
-                self._arrived_before_reply = (topic, seq)
+                self._arrived_before_reply = key
                 return Origin.THIS_PROMPT
             if _Outgoing(topic, text) in self._maybe_stored:
                 del self._maybe_stored[_Outgoing(topic, text)]
