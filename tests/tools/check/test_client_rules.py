@@ -12,6 +12,7 @@ from coreto.tools.check.program_record import (
     topic_of,
 )
 from coreto.tools.check.programs.program import last_error
+from coreto.tools.check.rules.screen_rules import is_shown
 from tests.tools.check.broken_clients import (
     BROKEN,
     GOOD,
@@ -56,6 +57,17 @@ FRAGILE = {
 
 def test_good_client_breaks_no_rule():
     assert failures("client", GOOD) == {}
+
+
+def test_client_may_print_the_topic_as_bytes_beside_a_timestamp():
+    record = printed_as(GOOD, lambda text: "".join(f"[b'geral'] timestamp=17 {line}\n" for line in text.splitlines()))
+    assert {verdict.result for verdict in judged("client", record)} == {"ok"}
+
+
+@pytest.mark.parametrize("line", [b'{"user": "bia", "message": "caju1", "timestamp": 1}', b"bia caju1 '\" timestamp"])
+def test_whole_publication_printed_as_bytes_is_not_shown(line):
+    said = CheckerAction(time=0, name="said", details={"user": "bia", "token": "caju1"})
+    assert not is_shown(repr([b"geral", line]), said)
 
 
 @pytest.mark.parametrize("rule", BROKEN)

@@ -32,8 +32,11 @@ COMPLAINT = pattern("complaint")
 """Matches words with which a client reports an error."""
 _RAW_BYTES = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
 """Matches bytes that were printed without being decoded, in Python, Node.js, Java or C."""
-_ERROR_OR_BYTES = re.compile(r"""(Error|Exception|ExtraData)[(:]|\bb['"].*timestamp""")
-"""Matches a line with an error, which may quote a publication, or with a whole publication as Python bytes."""
+_ERROR_OR_BYTES = re.compile(
+    r"""(Error|Exception|ExtraData)[(:]|\bb(?P<quote>['"])(\\.|(?!(?P=quote))[^\\])*timestamp"""
+)
+"""Matches a line with an error, which may quote a publication, or with a whole publication as Python bytes.
+`timestamp` must be inside the quotes, because a client may print just the topic as bytes."""
 _USUAL_PUBLICATIONS = {"publications": {"format": "msgpack"}}
 
 
