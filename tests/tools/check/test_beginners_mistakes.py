@@ -127,6 +127,8 @@ MISTAKES = (
             "the client printed: ! UnboundLocalError", ""),
     Mistake("ends-after-login", "C17", 1, "    channel = chat.ask(", "    return\n    channel = chat.ask(",
             "Coreto expects it to keep running", ""),
+    Mistake("ends-after-a-later-reply", "C17", 1, "    channel = chat.ask(",
+            '    chat.ask("channels")\n    return\n    channel = chat.ask(', "reply to 'channels', but", ""),
     Mistake("request-field-name", "C2", 1, '"login", user=', '"login", username=', "You sent: 'username'",
             "put 'user' in the 'data' of this request"),
     Mistake("request-without-timestamp", "C3", 1, '"timestamp": time.time(), ', "", "missing 'timestamp'",
@@ -166,13 +168,6 @@ def test_time_in_every_reply_between_servers_is_not_a_mistake():
     require_enclosure()
     old = '{"status": "OK", "coordinator": coordinator'
     report = Mistake("time-everywhere", "S8", 4, old, old + ', "time": time.time()', "", "").check()
-    assert [verdict.result for verdict in report.verdicts] == ["ok"]
-
-
-@FURTHER
-def test_client_of_part_1_may_end_when_its_work_is_done():
-    require_enclosure()
-    report = Mistake("ends", "C17", 1, "    topics = {", "    return\n    topics = {", "", "").check()
     assert [verdict.result for verdict in report.verdicts] == ["ok"]
 
 

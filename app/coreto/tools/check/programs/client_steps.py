@@ -61,7 +61,7 @@ from coreto.tools.check.program_record import (
     is_covered,
     meaning_of,
 )
-from coreto.tools.check.programs.operators import Operator, TypingOperator
+from coreto.tools.check.programs.operators import Operator
 from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
 from coreto.tools.check.programs.relays import Interference
 from coreto.tools.check.programs.report import CheckJob
@@ -237,7 +237,7 @@ class ClientSteps:
             return False
         if not self._publishes:
             operator.wait_until_quiet()
-            return (operator.is_alive or self._has_finished()) and len(self._answered_calls("login")) == 1
+            return operator.is_alive and len(self._answered_calls("login")) == 1
         if self._interference.incarnation == 1:
             self._follow_request_encoding()
         if operator.offers("join"):
@@ -262,16 +262,6 @@ class ClientSteps:
         writes = self._answered_calls(*WRITES)
         self._is_bot = operator.is_automatic and bool(writes) and not any(_is_typed(call, record) for call in writes)
         return has_written(record)
-
-    def _has_finished(self) -> bool:
-        """Whether a client that needn't chat yet got past its login and ended normally, with no unfounded complaint."""
-        operator = self._operator
-        if self._publishes or not isinstance(operator, TypingOperator) or not operator.has_ended_normally:
-            return False
-        last_call = self._answered_calls()[-1]
-        is_refused = last_call.reply is not None and outcome_of(body_of(last_call.reply)) is False
-        is_past_login = meaning_of(last_call.request).service != "login"
-        return is_past_login and (is_refused or not self._has_complained_since(last_call))
 
     def _follow_request_encoding(self) -> None:
         """Publish in JSON to a client that asks in JSON, until the assignment requires MessagePack."""
@@ -378,7 +368,7 @@ class ClientSteps:
                 text = self._take_token() if goal == "create" else self._text()
                 self._operator.operate_until(goal, text, self._writes_after(self._recorder.now, services), GOAL_SECONDS)
                 self._operator.wait_until_quiet()
-                if not self._operator.is_alive and goal in ("users", "channels", "create") and not self._has_finished():
+                if not self._operator.is_alive and goal in ("users", "channels", "create"):
                     evidence = self._answered_calls()[-1].evidence
                     self._recorder.record_action("exited on reply", evidence, why=self._operator.failure_reason())
 

@@ -85,10 +85,6 @@ class TypingOperator:
     def is_alive(self) -> bool:
         return self._program.is_alive
 
-    @property
-    def has_ended_normally(self) -> bool:
-        return self._program.has_ended_normally
-
     def start(self) -> None:
         self._program, self._typist = self._start()
         self._has_started = True

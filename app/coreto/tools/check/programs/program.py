@@ -112,10 +112,6 @@ class Program:
         """Return the CPU time used by the program's running processes; always 0 outside Linux."""
         return sum(process.seconds for process in self._tree.members()) if sys.platform == "linux" else 0.0
 
-    @property
-    def has_ended_normally(self) -> bool:
-        return self._process.poll() == 0
-
     def exit_reason(self) -> str:
         """Return the reason for an unexpected exit, or an empty string if there was none."""
         if self.is_alive or self._was_stopped_by_checker:
