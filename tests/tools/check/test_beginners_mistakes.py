@@ -171,6 +171,28 @@ def test_time_in_every_reply_between_servers_is_not_a_mistake():
     assert [verdict.result for verdict in report.verdicts] == ["ok"]
 
 
+@FURTHER
+@pytest.mark.parametrize("listener", ["print(message['user'], message['message'])", "print(message)"])
+def test_client_of_part_2_may_ask_in_json_and_read_messagepack(listener):
+    require_enclosure()
+    program = f"""
+import sys, threading, time, msgpack, zmq
+user, channel = sys.argv[1:]
+req = zmq.Context.instance().socket(zmq.REQ); req.connect("tcp://localhost:5555")
+def ask(service, **data):
+    req.send_json(dict(service=service, data=dict(data, user=user, timestamp=time.time()))); req.recv()
+def listen():
+    sub = zmq.Context.instance().socket(zmq.SUB); sub.connect("tcp://localhost:5558")
+    sub.subscribe(user); sub.subscribe(channel)
+    while message := msgpack.unpackb(sub.recv_multipart()[1]): {listener}
+threading.Thread(target=listen, daemon=True).start()
+ask("login"); time.sleep(0.3)
+for line in sys.stdin: ask("publish", channel=channel, message=line.strip())
+"""
+    report = Mistake("mixed", "C10", 2, (STARTERS / "client.py").read_text("utf-8"), program, "", "").check()
+    assert [verdict.result for verdict in report.verdicts] == ["ok"]
+
+
 @pytest.mark.nightly("waits for a bot's longest pause")
 def test_client_that_hangs_after_several_requests_is_not_awaited_in_full_in_every_dialect():
     require_enclosure()

@@ -199,6 +199,8 @@ def other_publications(publication: Publication) -> Iterator[tuple[DialectValues
     Some publications contain every synonym of Coreto's keys, each with a different value. The client's output then
     shows which key the client reads (see `name_keys`).
     """
+    # Coreto's usual form comes first, because a client that asks in JSON has only been sent JSON so far.
+    yield {"publications": {"format": "msgpack"}}, write_in(PLAIN.publications, publication, None)
     fields = publication_maps(publication)[1]
     for key, synonyms in SYNONYMS.items():
         fields |= {synonym: f"{fields[key]}-{synonym}" for synonym in synonyms}

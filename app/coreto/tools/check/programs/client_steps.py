@@ -477,7 +477,8 @@ class ClientSteps:
             # Drop all publications during a restart. The client's own first message would come back in Coreto's format,
             # which the client cannot read.
             self._interference.pass_only = b"nothing yet"
-            if not self._operator.is_alive or self._recorder.snapshot().output(action.time).strip():
+            got_json = number == 0 and self._interference.dialect.publications.format == "json"  # even before `action`
+            if got_json or not self._operator.is_alive or self._recorder.snapshot().output(action.time).strip():
                 self._restart_and_subscribe()  # the thread that reads publications may have died
                 self._operator.wait_until_quiet()
             sample = self._sample_publication()

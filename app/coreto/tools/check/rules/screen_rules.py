@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from coreto.texts import N_, _
 from coreto.tools.capture.meaning.words import pattern
@@ -76,6 +76,7 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
     # No test message was displayed; work out why.
     output = _printed_after(record, first)
     evidence = _publication_of(record, first)
+    got_json = _is_json(record.messages("proxy", sent=False))
     for action in record.actions("understood"):
         if action.details["format"] != "msgpack":
             sentence = _(
@@ -84,7 +85,7 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
             )
             yield Violation(sentence, evidence, demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
         # A client that asks in JSON got JSON first, and may well read Coreto's usual publications instead.
-        elif not (_is_json(evidence) and json.loads(action.details["dialect"]) == _USUAL_PUBLICATIONS):
+        elif not (got_json and json.loads(action.details["dialect"]) == _USUAL_PUBLICATIONS):
             yield Violation(_("The client only displays publications that use its own field names."), result="differs")
         return
     user = last.details["user"]
@@ -109,7 +110,7 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
         raise NotSeenError(_why_nothing_appeared(evidence, record.output(first.time, last.time)))
 
 
-def _is_json(publications: tuple[ProgramMessage, ...]) -> bool:
+def _is_json(publications: Iterable[ProgramMessage]) -> bool:
     return any(body_of(publication).encoding == "json" for publication in publications)
 
 
