@@ -35,3 +35,15 @@ def test_page_is_said_to_be_open_only_if_a_graphical_browser_starts(display, pro
     assert opened_sentence("open", ADDRESS) == ("open" if opens else f"Open this address in a browser: {ADDRESS}")
     if opens:
         wait_until(lambda: record.exists() and record.read_text().split() == [ADDRESS, "/dev/null"], "the browser")
+
+
+@pytest.mark.parametrize("setting", ["{browser}", "'{browser}' %s"])
+def test_browser_may_have_a_space_in_its_path(setting, tmp_path, monkeypatch):
+    record = tmp_path / "record"
+    browser = tmp_path / "Google Chrome"
+    browser.write_text(f'#!/bin/sh\necho "$@" >{record}\n')
+    browser.chmod(0o755)
+    for name, value in {"PATH": tmp_path, "DISPLAY": ":0", "BROWSER": setting.format(browser=browser)}.items():
+        monkeypatch.setenv(name, str(value))
+    open_browser(ADDRESS)
+    wait_until(lambda: record.exists() and record.read_text().split() == [ADDRESS], "the browser")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 from contextlib import suppress
@@ -28,7 +29,9 @@ def _open_detached(address: str) -> None:
     keyboard. It would also pass on our library path, and a browser may not start with the executable's libraries."""
     for command in filter(str.strip, (*os.environ.get("BROWSER", "").split(os.pathsep), *OPENERS)):
         with suppress(OSError, ValueError, subprocess.CalledProcessError):
-            arguments = shlex.split(command if "%s" in command else f"{command} %s")
+            # A program's path may have spaces, as a Windows browser's has under WSL.
+            line = shlex.quote(command) if shutil.which(command) else command
+            arguments = shlex.split(line if "%s" in line else f"{line} %s")
             subprocess.run(
                 [argument.replace("%s", address) for argument in arguments],
                 env=system_environment(),
