@@ -9,11 +9,13 @@ from coreto.tools.check.rules.catalogue import EVERY_RULE
 
 PAGES = {language: Path(__file__).parents[3] / f"docs/{language}/check-rules.md" for language in LANGUAGES}
 HEADS = {
-    "en": "# The rules of `coreto check`\n\n[Em português](../pt/check-rules.md)\n\n<!-- Made by scripts/commands. -->"
+    "en": "# The rules of `coreto check`\n\n[Em português](../pt/check-rules.md)\n\n"
+    "This page is generated from the code."
     "\n\nThe assignment has five parts. A 3 in the column of a year means that the rule applies from part 3 of that "
     "year's assignment. A `·` marks advice, which costs no points. `coreto check list P23` shows what the assignment "
     "demands, why, and how to fix a program that breaks the rule. [The guide](your-project.md) explains the check.",
-    "pt": "# As regras do `coreto check`\n\n[In English](../en/check-rules.md)\n\n<!-- Made by scripts/commands. -->"
+    "pt": "# As regras do `coreto check`\n\n[In English](../en/check-rules.md)\n\n"
+    "Esta página é gerada a partir do código."
     "\n\nO enunciado tem cinco partes. Um 3 na coluna de um ano indica que a regra vale a partir da parte 3 do "
     "enunciado daquele ano. Um `·` marca um conselho, que não tira pontos. `coreto check list P23` mostra o que o "
     "enunciado exige, por quê, e como corrigir um programa que viola a regra. "
