@@ -156,6 +156,10 @@ def with_large_text(check):
     return check_large
 
 
+def offers_the_plan(page):
+    expect(page.locator(".lesson-card .lesson-plan")).to_be_visible()
+
+
 def shows_the_whole_function(page):
     hidden = "(code) => [code.scrollWidth - code.clientWidth, code.scrollHeight - code.clientHeight]"
     assert page.locator(".lesson-source").evaluate(hidden) == [0, 0]
@@ -257,7 +261,7 @@ FIXED_PICTURES = {
 QUESTION_PICTURES = {
     ("first-chat", 2): [numbers(1, 1, 1, 1, 2)],
     ("first-chat", 3): [has(".chat-heading h1", "geral"), hides("what time is it")],
-    ("request-reply", 2): [holds(s1="m1", s2="nothing")],
+    ("request-reply", 2): [holds(s1="m1", s2="nothing"), with_large_text(offers_the_plan)],
     ("request-reply", 5): [has(".wire-bytes", "café"), hides("c3 a9")],
     ("publish-subscribe", 4): [has("main", "s2 dies"), holds(s3="nothing")],
     ("clocks", 2): [shows_no_correction],
@@ -322,7 +326,7 @@ class Run:
                 has(".promises", "3 of 5"),
                 roofs(".voters"),
             ],
-            ("partition", 4): refused,
+            ("partition", 4): [*refused, with_large_text(hides("its log ends"))],
             ("partition", 5): [marked_on("who leads now?", *self.servers)],
             ("bully", 5): [roofs(".voters", self.voters[-2])],
         }

@@ -161,6 +161,13 @@ def test_own_plan_says_actions_in_words_and_keeps_the_notes(site):
     assert b"<table>" in answer.body
 
 
+def test_plan_does_not_pass_off_a_forecast_of_names_as_fact(site):
+    text = text_of(site.ask(plan_path(site, "failover")))
+    assert "If a slide differs, follow the slide." in text
+    assert "Kill just enough servers to end the majority." in text
+    assert "follow the slide" not in text_of(site.ask(plan_path(site, "vector-clocks")))
+
+
 def test_plan_has_the_names_that_the_class_has_seen(site):
     cast = {"follower": ["lab-07"], "majority": ["a", "b", "c"], "voters": ["a", "b", "c", "d", "lab-07"]}
     assert site.ask("/present", method="POST", body={"lesson": "minha aula.md", "cast": cast}).status == 200

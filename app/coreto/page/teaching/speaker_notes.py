@@ -48,6 +48,7 @@ def speaker_notes(plan: Plan, servers_by_card: Mapping[int, ServersByRole]) -> s
     lines = list(plan.lines)
     blocks = list(read_blocks(lines, version))
     ends = [block.line for block in blocks[1:]] + [len(lines) + 1]
+    has_roles = version > 1 and any(match["role"] for line in lines for match in PLACEHOLDER.finditer(line))
     card_count = 0
     is_on_card = False
     notes = []
@@ -58,6 +59,9 @@ def speaker_notes(plan: Plan, servers_by_card: Mapping[int, ServersByRole]) -> s
             is_on_card = block.kind == "###"
             card_count += is_on_card
             text = f"{block.kind} {card_count}. {block.text}" if is_on_card else f"{block.kind} {block.text}"
+            if block.kind == "#" and has_roles:
+                caveat = _("Server names may change during the lesson. If a slide differs, follow the slide.")
+                text += f"\n\n{caveat}\n"
         elif block.kind == "choice":
             text = f"- **{block.mark}:** {block.text}"
         elif block.kind == "text" and block.text.startswith("**"):
@@ -71,6 +75,8 @@ def speaker_notes(plan: Plan, servers_by_card: Mapping[int, ServersByRole]) -> s
         elif block.mark == "check" and version > 1:
             text = ""
         elif is_action or block.mark in ("sandbox", "script"):
+            if servers and card_count - 1 not in servers_by_card:  # earlier cards decide how many that takes
+                servers["critical"] = [_("just enough servers to end the majority")]
             text = _in_words(block, servers)
         notes.append(text)
     return "\n".join(notes)
