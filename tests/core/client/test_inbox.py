@@ -381,6 +381,14 @@ def test_unanswered_fetch_is_repeated_at_a_new_endpoint_at_once(inbox):
     assert shown(inbox) == [1]
 
 
+def test_first_fetch_is_repeated_as_soon_as_there_is_an_endpoint():
+    inbox = Inbox(DEFAULTS)
+    inbox.follow("geral", direct=False, now=NOW, after=0)
+    lost = inbox.fetches()
+    inbox.on_reconnected(NOW + 0.1)
+    assert inbox.fetches() == lost == [Fetch("geral", False, 0)]
+
+
 @pytest.mark.parametrize(
     ("fetch", "created", "delivered"),
     [

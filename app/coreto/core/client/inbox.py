@@ -168,6 +168,8 @@ class Inbox:
         """Repeat unanswered fetches now, because they went to an endpoint that is not used any more."""
         for topic in self._topics.values():
             topic.next_fetch_at = min(topic.next_fetch_at, now)
+            if not topic.complete_index:  # until its first reply, it lacks the id by which it would follow a rename
+                self._fetch(topic, now)
 
     def on_history(self, fetch: Fetch, page: HistoryPage, now: float) -> None:
         """Handle the reply to a fetch, and deliver its new messages."""
