@@ -49,6 +49,8 @@ My note on {homework}, with [the lab](../lab.md).
 > /restart {down}
 > /drop s1 s2 10%
 > /partition {voters}
+> /pause {critical}
+> {#critical} are gone
 ```
 
 **Log.** It copies what it missed.
@@ -155,7 +157,7 @@ def test_own_plan_says_actions_in_words_and_keeps_the_notes(site):
         "1. s1 dies. Can we still write? A: Yes B: No Coreto does this: Kill s1. Send the message “<b>oi</b> *so*”. "
         "Answer A · Log. 2 of 3 are enough. My note on {homework}, with the lab. who what ana 1 "
         "2. It returns. Coreto does this: Restart the servers that are down. Run /drop s1 s2 10%. "
-        "Cut s1, s2 and s3 off from each other."
+        "Cut s1, s2 and s3 off from each other. Pause s2 and s3. Send the message “2 are gone”."
     ) in text_of(answer)
     assert b'<a href="../../manual/docs/en/lab.md">the lab</a>' in answer.body
     assert b"<table>" in answer.body

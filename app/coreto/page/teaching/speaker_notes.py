@@ -75,8 +75,6 @@ def speaker_notes(plan: Plan, servers_by_card: Mapping[int, ServersByRole]) -> s
         elif block.mark == "check" and version > 1:
             text = ""
         elif is_action or block.mark in ("sandbox", "script"):
-            if servers and card_count - 1 not in servers_by_card:  # earlier cards decide how many that takes
-                servers["critical"] = [_("just enough servers to end the majority")]
             text = _in_words(block, servers)
         notes.append(text)
     return "\n".join(notes)
@@ -112,6 +110,8 @@ def _sentence(line: str, mark: str) -> str:
         return _("Send the message “{text}”.", text=line)
     if mark == "" and (command := command_named(verb[1:])):
         verb = command.name
+    if verb == "kill" and words == ["{critical}"]:  # earlier cards decide how many that takes
+        first = _("just enough servers to end the majority")
     if verb == "heal" and second:
         return _("Reconnect {first} and {second}.", first=first, second=second)
     if verb == "partition" and PLACEHOLDER.fullmatch(" ".join(words)):
