@@ -120,7 +120,7 @@ def is_for_exercises(module):
     if module in PUBLIC_API_MODULES:
         return True
     if package == "coreto":
-        return rest.partition(".")[0] in ("", "_compat", "exercises", "texts") or rest in EXERCISE_EXTRAS
+        return rest.partition(".")[0] in ("", "exercises", "texts") or rest in EXERCISE_EXTRAS
     if package in ("asyncio", "concurrent"):
         return sys.version_info >= (3, 14)  # there the debugger imports them
     if package in sys.stdlib_module_names:

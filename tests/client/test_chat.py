@@ -60,7 +60,7 @@ def test_publications_are_received_in_order(chat, unique_name):
     got: list[Received] = []
 
     def have_all():
-        got.extend(chat.received())
+        got.extend(chat.arrivals())
         return bool(got) and got[-1].seq == last["seq"]
 
     wait_until(have_all, "the last message")

@@ -36,12 +36,6 @@ def test_explicit_or_answering_address_wins_over_the_servers_list():
     assert directory_with({"proxy": "tcp://10.0.0.3:5558"}, absent=()).address_of("proxy", USUAL) == USUAL
 
 
-@pytest.mark.parametrize(("has_launcher", "is_unlocated"), [(None, True), (True, False), (False, False)])
-def test_reference_is_unlocated_only_if_the_servers_are_too_old_to_say_where_it_is(has_launcher, is_unlocated):
-    directory = directory_with({}, absent=("reference",), has_launcher=has_launcher)
-    assert directory.is_unlocated("reference") == is_unlocated
-
-
 @pytest.mark.processes
 @pytest.mark.parametrize(("answer", "expected"), [("10.0.0.3", "tcp://proxy:5558"), ("", USUAL), ("127.0.0.1", USUAL)])
 def test_listed_host_name_is_used_once_it_resolves_to_another_machine(monkeypatch, answer, expected):

@@ -16,7 +16,7 @@ NEVER = -math.inf
 
 
 class Scene:
-    """A plan, and servers that know `others` or, like those before 0.7.0, do not."""
+    """A plan, and servers that know `others` or, like the manual's small server, do not."""
 
     def __init__(self, channel_count, *, is_local=False, knows_others=True):
         self.history = {f"c{number}": [] for number in range(channel_count)}
@@ -92,7 +92,7 @@ def test_poll_on_a_remote_cluster_reuses_a_very_recent_fetch():
     assert not scene.plan.is_complete(scene.call(0.1 - STEP))
 
 
-def test_polling_an_old_version_server_takes_one_request_if_its_log_is_unchanged():
+def test_polling_a_server_that_ignores_others_takes_one_request_if_its_log_is_unchanged():
     scene = Scene(100, is_local=True, knows_others=False)
     counts = []
     for _poll in range(2):

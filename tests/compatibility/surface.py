@@ -16,7 +16,6 @@ from pathlib import Path
 
 import msgspec
 
-from coreto._compat.former_manual_paths import FORMER_CHAPTER_NAMES
 from coreto.cli.parser import build
 from tests.support.archives import AS_DATA
 from tests.support.pages import shown_cluster
@@ -77,10 +76,6 @@ def declared():
     for command in LISTS:
         (rows,) = (value for value in documents(*command.split())[0].values() if isinstance(value, list))
         yield from (f"name {command}: {row['name']}" for row in rows)
-    for language in ("en", "pt"):  # the name of a merged page is not listed, but must open a chapter
-        for name in FORMER_CHAPTER_NAMES:
-            if "text" in documents("guide", name, "--lang", language)[0]:
-                yield f"name guide --lang {language}: {name}"
 
 
 def flags(parser, path):

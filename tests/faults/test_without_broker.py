@@ -59,7 +59,7 @@ def test_messages_are_stored_and_shown_once_in_order_whichever_role_dies(harness
 
         def wait_shown(what):
             goal = len(writer.stored)
-            wait_until(lambda: shown.extend(reader.received()) or len(shown) >= goal, what, SETTLED_SECONDS)
+            wait_until(lambda: shown.extend(reader.arrivals()) or len(shown) >= goal, what, SETTLED_SECONDS)
 
         writer.start()
         try:

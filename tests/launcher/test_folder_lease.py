@@ -18,7 +18,7 @@ from coreto.launcher.data.folder_lease import FolderLease, PendingTakeoverError
 from coreto.store import lease_file
 from coreto.store.database import DiskError, StoreError, TakenOverError, open_database, transaction
 from coreto.store.files import replace_by_copy
-from coreto.store.lease_file import Lease, read_lease
+from coreto.store.lease_file import Lease, load_lease
 from coreto.store.server import ServerStore
 from tests.support.ports import free_base_port
 from tests.support.program import COMMAND, END_SECONDS, environment
@@ -66,14 +66,14 @@ def test_newcomer_is_refused_with_the_live_holders_name_and_changes_nothing(tmp_
     holder = DataFolder(tmp_path)
     assert holder.take()
     holder.control.write_text('{"address": 1, "token": 2, "pid": 3}')
-    token = read_lease(tmp_path / "lock.lease").token
+    token = load_lease(tmp_path / "lock.lease").token
     become("lab02")
     monkeypatch.setattr("coreto.launcher.data.folder_lock.try_lock", lambda _file: True)
     newcomer = DataFolder(tmp_path)
     assert not newcomer.take()
     assert newcomer.in_use_elsewhere() == "lab01"
     assert holder.control.exists()
-    assert read_lease(tmp_path / "lock.lease").token == token
+    assert load_lease(tmp_path / "lock.lease").token == token
     holder.release()
     assert newcomer.take()
     newcomer.release()
@@ -171,7 +171,7 @@ def test_takeover_on_a_full_disk_stays_pending_and_leaves_the_data_alone(tmp_pat
     assert {file: file.stat().st_ino for file in tmp_path.iterdir()} == files
     assert newcomer.take()
     assert (tmp_path / "server.db").stat().st_ino != files[tmp_path / "server.db"]
-    assert read_lease(tmp_path / "server.lock.lease").locks == "lab02"  # so a local crash restarts at once
+    assert load_lease(tmp_path / "server.lock.lease").locks == "lab02"  # so a local crash restarts at once
     newcomer.release()
 
 
@@ -215,7 +215,7 @@ def test_newcomer_that_fails_to_read_the_lease_leaves_it_alone(tmp_path, asleep,
     become("lab02")
     with failing_reads(errno.EIO), pytest.raises(OSError, match="the mount"):
         FolderLease(tmp_path / "server.lock.lease").take()
-    assert read_lease(tmp_path / "server.lock.lease").machine == "lab01"
+    assert load_lease(tmp_path / "server.lock.lease").machine == "lab01"
 
 
 @pytest.mark.parametrize("number", [errno.EMFILE, errno.EACCES], ids=["crowd", "virus scanner"])
@@ -251,7 +251,7 @@ def test_holder_that_fails_to_read_its_lease_does_not_take_the_folder_back(tmp_p
         with pytest.raises(DiskError, match="the mount"), transaction(connection):
             connection.execute("INSERT INTO rows VALUES ('late')")
         lease.release()
-    assert read_lease(tmp_path / "server.lock.lease").machine == "lab02"
+    assert load_lease(tmp_path / "server.lock.lease").machine == "lab02"
     with pytest.raises(TakenOverError):
         connection.require_folder()
     newcomer.release()
@@ -266,7 +266,7 @@ def test_deleted_lease_file_does_not_stop_its_holder(tmp_path, asleep):
 
 
 def test_lease_of_format_1_is_read_and_written_unchanged(tmp_path):
-    lease = read_lease(Path(shutil.copy(RELEASED_LEASE, tmp_path)))
+    lease = load_lease(Path(shutil.copy(RELEASED_LEASE, tmp_path)))
     assert lease == Lease(7, "ab" * 16, "disk", "lab-01")
     assert lease.encode() == RELEASED_LEASE.read_bytes()
 

@@ -6,7 +6,7 @@ import ifaddr
 import pytest
 
 from coreto.net import interfaces, own_address
-from coreto.net.own_address import LOOPBACK, is_here, is_virtual, own_addresses, room_host
+from coreto.net.own_address import LOOPBACK, is_here, own_addresses, room_host
 
 pytestmark = pytest.mark.processes
 
@@ -47,7 +47,7 @@ def test_virtual_interface_with_the_default_route_is_not_advertised(adapters, na
 )
 def test_physical_adapter_or_hotspot_is_not_classified_as_virtual(adapters, name):
     adapters((name, ROOM))
-    assert not is_virtual(ROOM)
+    assert not own_address.own_interfaces()[ROOM].is_virtual
 
 
 def test_default_route_picks_the_address_if_no_physical_network_is_connected(adapters):

@@ -31,7 +31,7 @@ def chat_by_library(room):
         chat.follow(CHANNEL, after=0)
         chat.publish("davi", CHANNEL, "by library")
         look = chat.check_cluster()
-        wait_until(lambda: "by library" in [one.message for one in chat.received()], "it arrives", SECONDS)
+        wait_until(lambda: "by library" in [one.message for one in chat.arrivals()], "it arrives", SECONDS)
         return look
 
 

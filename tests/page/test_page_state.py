@@ -17,7 +17,7 @@ from coreto.page.timeline.measurement import measurement_of
 from coreto.prompt.cluster.health import verdict_of
 from coreto.prompt.cluster.state import view_of
 from coreto.texts import LANGUAGES, speaking
-from coreto.views.why import why_coordinator
+from tests.support.explanations import why_coordinator
 from tests.support.javascript import JavaScriptFunction
 from tests.support.journals import real
 from tests.support.lenses import scripted

@@ -16,7 +16,7 @@ from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.interpreter.parse import parse
 from coreto.prompt.names.protection import offer_protection
 from coreto.prompt.session import ChatSession
-from coreto.views.why import why_coordinator
+from tests.support.explanations import why_coordinator
 from tests.support.observations import viewed
 
 SAME = "epoch 2.s3 comes after epoch 2.s2"

@@ -1,13 +1,12 @@
 """One slow or badly connected server does not slow the class (replication.md §6.6). `lasting_seeds` runs more seeds."""
 
-import msgspec
 import pytest
 
 from coreto.core.settings import Settings
 from coreto.simulator.checkers import ViolationError
 from coreto.simulator.lasting_faults import PROMPT_SECONDS, LastingFaults
 from coreto.simulator.random_cluster import SLOW_PARTS
-from coreto.wire.peer import Append, AppendAccepted, Ping
+from coreto.wire.peer import Ping
 from tests.support.variants import marked
 
 FURTHER = pytest.mark.nightly("a further seed or fault")
@@ -190,37 +189,6 @@ def test_latency_estimate_for_an_alternative_coordinator_matches_the_measured_la
     status = run.cluster.servers["s1"].node.status(run.cluster.scheduler.now)
     assert status["handicaps"]["s3"]["best_seconds"] == pytest.approx(latency, rel=0.1)
     assert status["slow_writes"]["causes"] == dict.fromkeys(run.cluster.servers, "links")
-
-
-@pytest.mark.parametrize("is_dead", [True, False])
-def test_slow_or_dead_broker_causes_no_handover_if_a_voter_runs_an_older_version(is_dead):
-    def as_release_10(source, _target, message):
-        if source != "s1" or not isinstance(message, Ping):
-            return message
-        vitals = msgspec.structs.replace(message.vitals, reaches_broker=None, broker_seconds=0.0)
-        return msgspec.structs.replace(message, vitals=vitals)
-
-    run = LastingFaults(0, 3)
-    watch_messages(run, as_release_10)
-    run.cluster.has_proxy = False  # so that the voters compare themselves
-    run.cluster.slow_down("broker", "links", 0.5)
-    if is_dead:
-        run.cluster.crash_broker()
-    run.wait(12)
-    assert (run.changes, causes(run)) == (0, {})
-
-
-def test_slow_coordinator_is_not_replaced_if_a_voter_is_too_old_to_report_latency():
-    def as_older(source, _target, message):
-        is_older = source == "s1" and isinstance(message, AppendAccepted)
-        return msgspec.structs.replace(message, measures=False) if is_older else message
-
-    run = LastingFaults(0, 3)
-    kinds = watch_messages(run, as_older)
-    run.wait(1)
-    run.cluster.slow_down("s3", "disk", 0.6)
-    run.write(10)
-    assert (run.changes, kinds & {Append, Ping}) == (0, {Append})
 
 
 @pytest.mark.parametrize("part", SLOW_PARTS)

@@ -218,9 +218,9 @@ def test_new_addresses_replace_those_of_the_same_peers_only(store):
 
 
 def test_last_log_entry_is_the_final_entry_of_the_last_batch(store):
-    assert store.log.last_entry() is None
+    assert store.log.last_batch() is None
     store.persist(logged(*batches(1, 2)))
-    assert store.log.last_entry() == batches(1, 2)[-1].entries()[-1]
+    assert store.log.last_batch().entries()[-1] == batches(1, 2)[-1].entries()[-1]
 
 
 def test_pages_of_an_abandoned_snapshot_do_not_reach_the_next_one(store):

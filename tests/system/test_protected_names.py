@@ -22,7 +22,6 @@ from coreto.journal.events import Applied
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import ShowPage
 from coreto.launcher.jetstream.nats import OWN
-from coreto.page.chat.commands import COMMANDS_BY_LEVEL
 from coreto.page.chat.routes import ChatRoutes
 from coreto.page.timeline.diagrams import KINDS
 from coreto.page.web.routes import ServerPart
@@ -162,7 +161,7 @@ def test_classmate_can_obtain_neither_private_messages_nor_the_name_code(context
         received += [*try_routes(phones, sent[-1]), *try_routes(screens, sent[-1])]
         examples = [
             BY_NAME[name].example
-            for name in sorted((COMMANDS_BY_LEVEL["chat"] | COMMANDS_BY_LEVEL["watch"]) - {"logout"})
+            for name in sorted({one.name for one in BY_NAME.values() if one.browser in ("chat", "watch")} - {"logout"})
         ]
         received += map(screen.run, ["/history @bia", "/search nota", f"/why entry {sent[-1]}", *examples])
         events = control.events(10_000, traffic=True)
@@ -191,8 +190,8 @@ def test_private_message_is_pushed_only_to_the_client_that_has_the_name_code(con
         for chat in (classmate, ana):
             chat.follow("ana", direct=True, after=0)
         for _round in range(2):  # the first may come with the fetch that begins a subscription
-            wait_until(lambda: ana.message("ana", "ana", SECRET) and SECRET in str(ana.received()), "it arrives")
-        assert classmate.received() == []
+            wait_until(lambda: ana.message("ana", "ana", SECRET) and SECRET in str(ana.arrivals()), "it arrives")
+        assert classmate.arrivals() == []
 
 
 @pytest.mark.parametrize(

@@ -16,8 +16,9 @@ from coreto.prompt.cluster.health import health_of
 from coreto.prompt.cluster.notices import Notices
 from coreto.prompt.cluster.state import view_of
 from coreto.prompt.cluster.tables import status_facts
-from coreto.views.why import standing_unfit_reports, why_coordinator
+from coreto.views.why import standing_unfit_reports
 from coreto.views.why_briefly import election_briefly, steps_briefly
+from tests.support.explanations import why_coordinator
 from tests.support.observations import observed
 
 SLOW_S3 = {"s3": {"cause": "disk", "seconds": 0.6124, "best_seconds": 0.003}}

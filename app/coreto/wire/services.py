@@ -107,7 +107,7 @@ class History(Request, frozen=True, tag="history"):
 
     `created` is the id of the channel, from an earlier reply. It finds the channel even if it has been renamed.
 
-    With `others`, one request reads several channels. Before 0.7.0, brokers and servers ignore that field.
+    With `others`, one request reads several channels. A student's server may ignore that field.
     """
 
     channel: str = ""

@@ -7,7 +7,7 @@ from coreto.core.health.assess import assess
 from coreto.core.health.links import Links
 from coreto.core.health.observations import Processes
 from coreto.journal.events import DiskRoom, Halted
-from coreto.prompt.cluster.health import health_of, remarks_on
+from coreto.prompt.cluster.health import health_of, verdict_of
 from coreto.prompt.cluster.state import view_of
 from tests.support.observations import VOTERS, observed
 
@@ -167,7 +167,8 @@ def test_status_suggests_recovery_for_stale_servers_only_if_the_others_lack_a_ma
 
 def test_status_message_does_not_capitalize_a_halted_learners_name():
     stops = {"lab-04": Halted(role="server", name="lab-04", reason="the disk is full")}
-    assert remarks_on(state_of(observed(), stops=stops)) == "lab-04 has halted: the disk is full."
+    verdict = verdict_of(view_of(state_of(observed(), stops=stops)))
+    assert list(verdict.details) == ["lab-04 has halted: the disk is full."]
 
 
 def test_supervisor_report_with_the_same_timestamp_as_a_health_check_is_ordered_by_position():

@@ -344,9 +344,9 @@ def test_server_without_the_cluster_key_cannot_found_a_cluster(reference):
     assert blank(reference, "d")["waiting"] == 1
 
 
-@pytest.mark.parametrize("cluster", ["", cluster_id_of(["r-a", "r-b", "r-c"])], ids=["earlier version", "this version"])
-def test_no_other_cluster_is_formed_while_the_first_one_is_alive(reference, cluster):
+def test_no_other_cluster_is_formed_while_the_first_one_is_alive(reference):
     """M0."""
+    cluster = cluster_id_of(["r-a", "r-b", "r-c"])
     for name in "abc":
         blank(reference, name)
     assert blank(reference, "d")["waiting"] == 1

@@ -10,9 +10,9 @@ from coreto.core.effects import Reload
 from coreto.core.server import snapshot_receiver, snapshot_sender
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import SnapshotChanged
-from coreto.views.why import why_down
 from coreto.wire.peer import Append, SnapshotPart, SnapshotRefused, SnapshotRequest, SnapshotSent
 from coreto.wire.snapshot import TableRows
+from tests.support.explanations import local_history
 from tests.support.machines import Server, Time, from_peer, request
 
 SETTINGS = msgspec.structs.replace(DEFAULTS, snapshot_behind=20, snapshot_part_bytes=200, flush_entries=3)
@@ -81,7 +81,7 @@ def test_newcomer_skips_entries_covered_by_the_snapshot_and_keeps_its_identity()
     assert (pair.steps, node.chat.applied) == (["begun", "installed"], 0)
     assert pair.b.node.identity.replica == "r-b"
     assert pair.b.disk.meta["rank"] == (2,)
-    assert [event.step for event in why_down(pair.events, "b", "running")[1]] == ["begun", "installed"]
+    assert [event.step for event in local_history(pair.events, "b", is_running=True)] == ["begun", "installed"]
 
 
 def test_slightly_lagging_server_uses_the_log_instead_of_a_snapshot():

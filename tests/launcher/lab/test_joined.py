@@ -23,8 +23,8 @@ from coreto.journal.events import (
 from coreto.launcher.admin.control_client import ControlClient, RemoteJournalClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.key_file import own_key
-from coreto.views.why import why_coordinator
 from tests.support.cluster import Cluster
+from tests.support.explanations import why_coordinator
 from tests.support.roles import Role
 from tests.support.waiting import wait_until
 

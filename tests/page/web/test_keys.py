@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.page.chat.commands import COMMANDS_BY_LEVEL
 from coreto.page.web.access_keys import ACCESS_LEVELS, AccessLevel, Keys, allows
 from coreto.page.web.prompt_route import TabPrompts
 from coreto.prompt.commands import COMMANDS as TABLE
@@ -32,9 +31,8 @@ def test_access_level_includes_only_itself_and_lower_levels(right, allowed, refu
 
 
 def test_no_access_level_includes_a_command_that_reads_or_writes_files():
-    known = {command.name: command for command in TABLE}
-    for name in frozenset[str]().union(*COMMANDS_BY_LEVEL.values()):
-        assert not any(argument.kind == "file" for argument in known[name].arguments)
+    for command in (command for command in TABLE if command.browser in ACCESS_LEVELS):
+        assert not any(argument.kind == "file" for argument in command.arguments)
 
 
 def test_command_above_the_access_level_of_a_browser_is_refused():

@@ -195,14 +195,11 @@ def test_guide_lists_the_lessons_and_the_scenarios_with_their_answers(site):
     assert site.ask("/guide?lang=xx").status == 400
 
 
-def test_chapter_of_the_guide_can_be_read_without_a_key(site):
+def test_guide_lists_its_chapters_but_serves_no_lesson_text(site):
     listed = json.loads(site.ask("/guide?lang=pt").body)["chapters"]
     assert {"name": "lessons", "title": "Aulas"} in listed
     assert not {"first-chat", "split-brain"} & {chapter["name"] for chapter in listed}
-    answer = site.ask("/guide/pt/first-chat", **{KEY_HEADER: None})
-    assert answer.status == 200
-    assert answer.body.decode().startswith("O primeiro chat")
-    assert site.ask("/guide/pt/nothing").status == site.ask("/guide/xx/first-chat").status == 404
+    assert site.ask("/guide/pt/first-chat", **{KEY_HEADER: None}).status == 404  # it has the answers
 
 
 @pytest.mark.parametrize(("cookie_bytes", "status"), [(30_000, 200), (70_000, 400)])

@@ -23,8 +23,9 @@ from coreto.prompt.commands.cluster import brief_table
 from coreto.simulator.run import run as run_seed
 from coreto.simulator.script import Run, parse
 from coreto.texts import LANGUAGES, speaking
-from coreto.views.why import why_clock, why_coordinator, why_down, why_order
+from coreto.views.why import introduce_history, why_clock, why_order
 from coreto.views.why_briefly import clock_briefly, election_briefly, history_briefly, order_briefly, steps_briefly
+from tests.support.explanations import local_history, why_coordinator
 
 ROOT = Path(__file__).parents[3]
 ROWS, COLUMNS = 21, 80
@@ -58,7 +59,9 @@ def test_every_why_explanation_for_a_five_server_run_fits_on_one_screen(seed):
                 lines = shown(title, steps)
                 assert sum(line[2:3].isdigit() for line in lines if line.startswith("  ")) == len(steps), lines
                 assert not re.search("pre-vote|pré-vot|noop", " ".join(lines)), lines
-            for title, chain in (why_clock(events), *(why_down(events, f"s{n}", "running") for n in range(1, 6))):
+            histories = [local_history(events, f"s{n}", is_running=True) for n in range(1, 6)]
+            introduced = [(introduce_history(chain, is_running=True), chain) for chain in histories]
+            for title, chain in (why_clock(events), *introduced):
                 shown(title, steps_briefly(chain))
             title, steps = why_order(entry_events, 5)
             brief = [event for event, _text in order_briefly(steps)]
@@ -136,7 +139,7 @@ def test_why_down_command_blames_a_partition_even_after_it_has_healed():
         for source, target in (("s1", "s2"), ("s2", "s1"))
     ]
     journal = [*cuts[:2], Suspected(role="server", name="s1", suspect="s2", reason="link_broken", time=2.0), *cuts[2:]]
-    assert timed(history_briefly(why_down(journal, "s2", "running")[1], journal)) == [
+    assert timed(history_briefly(local_history(journal, "s2", is_running=True), journal)) == [
         (1.0, "somebody cuts the network between s1 and s2"),
         (2.0, "s1 suspects s2: its connection was lost"),
     ]

@@ -12,8 +12,9 @@ from coreto.cli.teaching.scenario import PromptRunner
 from coreto.journal.sink import nowhere
 from coreto.teaching.scenarios.evidence import RuleResult, ScenarioReport
 from coreto.teaching.scenarios.model import Scenario
-from coreto.teaching.scenarios.reading import parsed, read
+from coreto.teaching.scenarios.reading import read
 from coreto.teaching.scenarios.run import RunOptions, run_scenario
+from tests.support.scenario_texts import parsed
 
 RUNNER = PromptRunner()
 

@@ -5,8 +5,9 @@ import re
 import msgspec
 import pytest
 
-from coreto.teaching.scenarios.reading import ScenarioError, names, parsed, read
+from coreto.teaching.scenarios.reading import ScenarioError, names, read
 from coreto.teaching.scenarios.rules import ASSUMPTIONS, INVARIANTS, MEANINGS, RULES
+from tests.support.scenario_texts import parsed
 from tests.teaching.scenarios.conftest import RUNNER, text_of
 
 GOOD = text_of("coordinator-killed")

@@ -7,9 +7,9 @@ import { listing } from "./listing.js";
 
 /** @param {{ name: string, card?: number }} props `card` counts from 0 */
 export function PlanLink({ name, card }) {
+  if (!listing.plan_key) return null; // a plan has the answers, so a screen that only watches gets none
   const anchor = card === undefined ? "" : `#card-${card + 1}`;
   const lesson = `${language()}/${encodeURIComponent(name)}`;
-  // A screen that only watches has no key for the plans, and gets the chapter's text.
-  const address = listing.plan_key ? `plan/${lesson}?key=${listing.plan_key}${anchor}` : `guide/${lesson}`;
+  const address = `plan/${lesson}?key=${listing.plan_key}${anchor}`;
   return html`<a class="lesson-plan" href=${address} target="_blank">${lessonTexts().plan}</a>`;
 }
