@@ -62,7 +62,7 @@ def typed(text: str) -> list[str]:
         for kind, block in FENCED.findall(text)
         if "def check_end(" not in block  # an exercise file is translated, and tests/exercises runs both versions
         for line in block.splitlines()
-        if kind not in ("mermaid", "text") and (kind != "console" or line.startswith("$ "))
+        if kind != "text" and (kind != "console" or line.startswith("$ "))
     ]
 
 
