@@ -1,13 +1,17 @@
 """Text that was saved, copied or pasted with other programs."""
 
+from typing import Literal
+
+import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coreto.texts import quantities
+from coreto.texts.toml_file import TomlFile
 from coreto.texts.toml_text import parse, repaired
 from coreto.texts.user_text import (
     UnreadableError,
-    open_as_utf8,
     read_file,
     script_lines,
     with_hyphens,
@@ -29,11 +33,12 @@ def read_toml(text):
         TEXT.encode("utf-8-sig"),
         TEXT.replace("\n", "\r\n").encode("utf-8-sig"),
         TEXT.encode("utf-16"),
-        TEXT.replace("\n", "\r\n").encode("utf-16-le"),
-        TEXT.encode("utf-16-be"),
+        ("\ufeff" + TEXT).replace("\n", "\r\n").encode("utf-16-le"),
+        ("\ufeff" + TEXT).encode("utf-16-be"),
+        TEXT.encode("cp1252"),
         TEXT.replace("\n", "\r").encode(),
     ],
-    ids=["utf-8", "mark", "notepad", "utf-16", "powershell", "utf-16-be", "old-mac"],
+    ids=["utf-8", "mark", "notepad", "utf-16", "powershell", "utf-16-be", "windows-1252", "old-mac"],
 )
 def test_text_file_can_be_read_in_every_common_encoding(tmp_path, saved):
     path = tmp_path / "file"
@@ -41,19 +46,38 @@ def test_text_file_can_be_read_in_every_common_encoding(tmp_path, saved):
     assert read_file(path, MOST) == TEXT
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le"])
-def test_long_file_is_read_line_by_line_as_utf8(tmp_path, encoding):
+@pytest.mark.parametrize("saved", [TEXT.encode("utf-16-le"), b"\x81\xff\x8d"], ids=["no mark", "binary"])
+def test_file_in_another_encoding_is_refused_with_advice(tmp_path, saved):
     path = tmp_path / "file"
-    path.write_bytes(TEXT.encode(encoding))
-    with open_as_utf8(path) as file:
-        assert b"".join(iter(file.readline, b"")) == TEXT.encode()
-
-
-def test_error_for_a_latin1_file_contains_the_line_number_and_suggests_utf8(tmp_path):
-    path = tmp_path / "file"
-    path.write_bytes(TEXT.encode("latin-1"))
-    with pytest.raises(UnreadableError, match=r"^line 2: .*UTF-8"):
+    path.write_bytes(saved)
+    with pytest.raises(UnreadableError, match="UTF-8"):
         read_file(path, MOST)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+def test_empty_file_is_read_without_a_warning(tmp_path, caplog, encoding):
+    path = tmp_path / "file"
+    path.write_bytes("".encode(encoding))
+    assert (read_file(path, MOST), caplog.records) == ("", [])
+
+
+def test_choices_in_a_toml_file_may_be_in_any_case():
+    class Decision(msgspec.Struct):
+        result: Literal["ok", "wrong"] | None
+        remark: str
+
+    file = TomlFile('[[g1]]\nresult = "WRONG"\nremark = "OK"', "decisions.toml")
+    assert file.convert(dict[str, list[Decision]]) == {"g1": [Decision("wrong", "OK")]}
+
+
+@pytest.mark.parametrize(("text", "seconds"), [("200MS", 0.2), ("1,5s", 1.5), ("0,25", 0.25), ("1Min", 60)])
+def test_duration_may_have_capitals_or_a_decimal_comma(text, seconds):
+    assert quantities.read_duration(text) == seconds
+
+
+def test_comma_before_three_digits_is_ambiguous_and_refused():
+    with pytest.raises(quantities.UnreadableError):
+        quantities.read_duration("1,500ms")
 
 
 def test_file_that_is_too_long_is_refused(tmp_path):

@@ -57,15 +57,6 @@ class Block(NamedTuple):
     """The format of its file. Before format 4, a paragraph that begins with **Sockets.** does not end a card."""
 
 
-def without_padding(plan: str) -> str:
-    """Remove NUL characters from the end. Raise `UnreadableError` for a NUL elsewhere: text was lost there."""
-    plan = plan.rstrip("\0") or plan
-    if "\0" in plan:
-        reason = _("this line has a NUL character, so the file is damaged or is not plain text: type the line again")
-        raise UnreadableError(reason, plan.count("\n", 0, plan.index("\0")) + 1)
-    return plan
-
-
 def format_of(plan: str) -> int:
     """Return the format that the file declares, or 1 if it declares none."""
     match = _FORMAT.search(plan)

@@ -48,7 +48,6 @@ from coreto.teaching.lesson_blocks import (
     is_card_result,
     read_blocks,
     without_comments,
-    without_padding,
 )
 from coreto.teaching.lesson_cards import (
     FACT_FORMATS,
@@ -98,7 +97,7 @@ def lessons(pages: Mapping[str, bytes], language: str) -> list[Lesson]:
 
 def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: "") -> Plan:
     """Parse the text of a lesson file. Raise `UnreadableError`, with the line, at the first mistake."""
-    text = textwrap.dedent(as_typed(without_padding(text)))
+    text = textwrap.dedent(as_typed(text))
     version = format_of(text)
     text = unicodedata.normalize("NFC", text) if version > 2 else text
     lines, unclosed = without_comments(text)

@@ -14,10 +14,12 @@ PPM_MAX = 100_000.0
 """Maximum drift of a clock, in microseconds per second."""
 
 _UNITS = {"us": 1e-6, "ms": 1e-3, "s": 1.0, "min": 60.0, "h": 3600.0, "d": 86400.0}
-_DURATION = re.compile(r"([+-]?\d+(?:\.\d+)?)(us|ms|s|min|h|d)?", re.ASCII)
+_NUMBER = r"\d+(?:\.\d+|,(?!\d{3}(?!\d))\d+)?"
+"""A decimal comma is accepted, but not before exactly three digits: `1,500` may also mean 1500."""
+_DURATION = re.compile(rf"([+-]?{_NUMBER})(us|ms|s|min|h|d)?", re.ASCII | re.IGNORECASE)
 _SPREAD = re.compile(r"±|\+-|\+/-")
-_PERCENT = re.compile(r"(\d+(?:\.\d+)?)%", re.ASCII)
-_PPM = re.compile(r"([+-]?\d+(?:\.\d+)?)(?:ppm)?", re.ASCII)
+_PERCENT = re.compile(rf"({_NUMBER})%", re.ASCII)
+_PPM = re.compile(rf"([+-]?{_NUMBER})(?:ppm)?", re.ASCII | re.IGNORECASE)
 
 
 class UnreadableError(ValueError):
@@ -58,17 +60,17 @@ def read_jump(text: str) -> float:
 def read_share(text: str) -> float:
     """Convert a percentage such as `30%` to a number from 0 to 1."""
     match = _PERCENT.fullmatch(text)
-    if not match or float(match[1]) > 100:
+    if not match or _value_of(match[1]) > 100:
         raise UnreadableError(_("I can't read '{text}' as a percentage: try 30%.", text=text))
-    return float(match[1]) / 100
+    return _value_of(match[1]) / 100
 
 
 def read_ppm(text: str) -> float:
     """Convert a clock drift such as `+300ppm` to microseconds per second."""
     match = _PPM.fullmatch(text)
-    if not match or abs(float(match[1])) > PPM_MAX:
+    if not match or abs(_value_of(match[1])) > PPM_MAX:
         raise UnreadableError(_("I can't read '{text}' as a clock drift: try +300ppm.", text=text))
-    return float(match[1])
+    return _value_of(match[1])
 
 
 def write_duration(seconds: float) -> str:
@@ -93,4 +95,8 @@ def _seconds(text: str, default_unit: str | None = None) -> float | None:
     if not match:
         return None
     number, unit = match.groups()
-    return float(number) * _UNITS[unit or default_unit or "s"]
+    return _value_of(number) * _UNITS[(unit or default_unit or "s").lower()]
+
+
+def _value_of(number: str) -> float:
+    return float(number.replace(",", "."))

@@ -19,7 +19,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from coreto.texts.catalogue import ExplainedError, _
-from coreto.texts.toml_shape import Difference, differences
+from coreto.texts.toml_shape import Difference, differences, with_exact_choices
 from coreto.texts.toml_text import Key, TomlSyntaxError, lines_of_keys, parse, repaired
 from coreto.texts.user_text import UnreadableError, excerpt, read_file, reason_of
 
@@ -75,9 +75,10 @@ class TomlFile:
 
     def convert(self, expected_type: type[T]) -> T:
         """Return the values as `expected_type`, or raise `TomlError`. `toml_shape` lists the possible types."""
-        self.refuse(differences(self.values, expected_type))
+        values = with_exact_choices(self.values, expected_type)
+        self.refuse(differences(values, expected_type))
         try:
-            return msgspec.convert(self.values, expected_type)
+            return msgspec.convert(values, expected_type)
         except msgspec.ValidationError as error:  # from a pattern, or from `__post_init__`
             raise TomlError(self.name, [Problem(line=1, key="", description=_with_full_stop(str(error)))]) from None
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 import difflib
 import typing
 from collections.abc import Iterator, Sequence
+from functools import reduce
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, TypeAlias
 
@@ -65,6 +66,24 @@ def differences(value: object, expected_type: TypeHint, key: Key = ()) -> Iterat
         yield key, _("the number {value} cannot be used", value=_describe_value(value))
 
 
+def with_exact_choices(value: object, expected_type: TypeHint) -> object:
+    """Return `value` with each word that a `Literal` offers in that `Literal`'s case: "WRONG" becomes "wrong"."""
+    origin: TypeHint = typing.get_origin(expected_type)
+    arguments = typing.get_args(expected_type)
+    if origin is Literal and isinstance(value, str):
+        return next((choice for choice in arguments if str(choice).casefold() == value.casefold()), value)
+    if origin in (Annotated, UnionType, typing.Union):
+        return reduce(with_exact_choices, arguments, value)
+    if origin is dict and isinstance(value, dict):
+        return {name: with_exact_choices(part, arguments[1]) for name, part in value.items()}
+    if origin is not None and isinstance(value, list):
+        return [with_exact_choices(part, arguments[0]) for part in value]
+    if _is_struct(expected_type) and isinstance(value, dict):
+        types = {field.encode_name: field.type for field in msgspec.structs.fields(expected_type)}
+        return {name: with_exact_choices(part, types.get(name)) for name, part in value.items()}
+    return value
+
+
 def suggestion_for(word: str, valid_words: Sequence[str]) -> str:
     """Return a hint for an unknown word: the most similar valid word, or all valid words if none is similar."""
     if similar_word := closest(word, valid_words):
@@ -80,7 +99,7 @@ def closest(word: str, valid_words: Sequence[str]) -> str:
 
 
 def _table_differences(value: dict[str, object], expected_type: TypeHint, key: Key) -> Iterator[Difference]:
-    if not isinstance(expected_type, type) or not issubclass(expected_type, msgspec.Struct):
+    if not _is_struct(expected_type):
         key_type, value_type = typing.get_args(expected_type) or (str, Any)
         for name, part in value.items():
             yield from differences(name, key_type, (*key, name))
@@ -146,6 +165,10 @@ def _toml_type(expected_type: TypeHint) -> type:
     if origin in (tuple, list, set, frozenset):
         return list
     return next((kind for kind in TYPE_DESCRIPTIONS if kind is origin), dict)
+
+
+def _is_struct(expected_type: TypeHint) -> bool:
+    return isinstance(expected_type, type) and issubclass(expected_type, msgspec.Struct)
 
 
 def _is_a(value: object, kind: type) -> bool:

@@ -130,7 +130,7 @@ def test_error_is_reported_with_its_file_and_line(tmp_path, old, new, line, caus
         (b"", "title"),
         (b"PK\x03\x04", "is a formatted document"),
         (b"#" * 100_001, "is larger than"),
-        ("# é\n".encode() + b"\xff", "UTF-8"),
+        ("# é\n".encode() + b"\x81", "UTF-8"),
     ],
     ids=["empty", "word", "large", "damaged"],
 )

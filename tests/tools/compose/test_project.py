@@ -115,11 +115,12 @@ services:
     "saved",
     [
         PLAIN.encode("utf-8-sig"),
+        f"# ação\n{PLAIN}".encode("cp1252"),
         PLAIN.replace("\n", "\r\n").encode("utf-16"),
         PLAIN.replace(" ", "\u00a0").encode(),
         PLAIN.replace(": one", ":\tone\t").encode(),
     ],
-    ids=["bom", "utf-16", "no-break spaces", "tabs between words"],
+    ids=["bom", "windows-1252", "utf-16", "no-break spaces", "tabs between words"],
 )
 def test_file_saved_by_common_editors_parses_like_a_clean_one(read, saved):
     assert read(saved)["services"]["a"]["environment"] == {"WORD": "ação"}
@@ -139,7 +140,7 @@ BILLIONS = "x-0: &a0 [1, 1]\n" + "".join(f"x-{n}: &a{n} [*a{n - 1}, *a{n - 1}]\n
         ("[" * 5000, "nested too deeply"),
         (BILLIONS, "more than 100000 values"),
         ("? !!binary aW5jbHVkZQ==\n: [../beside]", "line 1: .*binary"),
-        ("# ação".encode("cp1252"), "not in UTF-8"),
+        ("# ação".encode("utf-16-le"), "not in UTF-8"),
     ],
     ids=range(9),
 )

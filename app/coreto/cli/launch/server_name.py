@@ -23,7 +23,7 @@ from coreto.store.database import StoreError
 from coreto.store.files import is_on_own_disk, make_folder, write_whole
 from coreto.store.server import read_bootstrap_record
 from coreto.texts import SENTENCES, _
-from coreto.texts.user_text import UnreadableError, read_file
+from coreto.texts.user_text import UnreadableError, read_own_file
 from coreto.wire.limits import NAME_CHARACTERS
 from coreto.wire.names import clean_name
 from coreto.wire.refusal import RefusalError
@@ -39,7 +39,7 @@ def default_server_name() -> str:
     if not (system_name() == "windows" or is_on_own_disk(file.parent)):
         return name_of_this_machine()
     with suppress(OSError, UnreadableError, RefusalError):
-        if _has_joined(saved_name := clean_name(read_file(file, NAME_BYTES_MAX).strip())):
+        if _has_joined(saved_name := clean_name(read_own_file(file, NAME_BYTES_MAX).strip())):
             return saved_name
     name = name_of_this_machine()
     with suppress(OSError):  # the server reports a folder that it cannot use

@@ -19,7 +19,7 @@ from coreto.cli.statuses import DONE, USAGE, CommandError
 from coreto.cli.tools.tap import journal_of
 from coreto.journal.event import Event
 from coreto.journal.events_on_disk import between
-from coreto.journal.file import Header, JournalError, open_journal
+from coreto.journal.file import Header, JournalError, open_as_utf8, open_journal
 from coreto.journal.merge import merge
 from coreto.journal.new_file import picture_path, write_new, write_new_parts
 from coreto.journal.tapped_events import is_tapped
@@ -31,7 +31,6 @@ from coreto.output.results import Drawing
 from coreto.page.hosting.journal_page import page_parts, warn_if_truncated
 from coreto.texts import _
 from coreto.texts.quantities import UnreadableError, read_jump
-from coreto.texts.user_text import open_as_utf8
 from coreto.tools.capture.files import is_capture
 from coreto.views.picture.coordinates import place_diagram
 from coreto.views.picture.draw import plot_svg, write_shiviz

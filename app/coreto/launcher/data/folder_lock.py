@@ -14,7 +14,7 @@ from coreto.net import cancellation
 from coreto.store.files import OWNER_ONLY_FILE, make_private, write_whole
 from coreto.store.lease_file import LEASE_SUFFIX
 from coreto.texts import _
-from coreto.texts.user_text import UnreadableError, read_file
+from coreto.texts.user_text import UnreadableError, read_own_file
 from coreto.wire.names import printable
 
 MACHINE_SUFFIX = ".machine"
@@ -93,7 +93,7 @@ class FolderLock:
         if self._lease is not None and self._lease.rival:
             return self._lease.rival
         try:
-            machine = printable(read_file(self._machine_file, MACHINE_BYTES_MAX).strip())
+            machine = printable(read_own_file(self._machine_file, MACHINE_BYTES_MAX).strip())
         except (OSError, UnreadableError):
             return ""
         return machine if machine != socket.gethostname() and self.is_held() else ""

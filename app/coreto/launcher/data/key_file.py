@@ -13,7 +13,7 @@ from coreto.net.owner_secret import OwnerSecret
 from coreto.net.security import ClusterKey, KeyCodeError, is_network_trusted, make_key, read_code
 from coreto.store.files import has_modes, make_folder, make_private, move, sync_directory, write_whole
 from coreto.texts import ExplainedError, _
-from coreto.texts.user_text import UnreadableError, read_file
+from coreto.texts.user_text import UnreadableError, read_own_file
 
 KEY_FILE = "cluster.key"
 TEACHER_KEY_FILE = "teacher.key"
@@ -41,7 +41,7 @@ def read_key(folder: Path, name: str = KEY_FILE) -> ClusterKey | None:
     file = folder / name
     try:
         mode = file.stat().st_mode
-        code = read_file(file, KEY_BYTES_MAX)
+        code = read_own_file(file, KEY_BYTES_MAX)
         if os.name == "posix" and mode & _GROUP_AND_OTHERS and has_modes(folder):
             raise KeyFileError(
                 _("Other people can read the cluster key in {file}: run `chmod 600 {file}`, then try again.", file=file)

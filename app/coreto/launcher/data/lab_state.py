@@ -11,7 +11,7 @@ import msgspec
 from coreto.core.take_over import FirstMachine
 from coreto.store.files import write_whole
 from coreto.texts import ExplainedError, _
-from coreto.texts.user_text import UnreadableError, read_file
+from coreto.texts.user_text import UnreadableError, read_own_file
 
 LAB_FILE = "lab.json"
 FORMAT = 2
@@ -40,7 +40,7 @@ def read_lab_state(folder: Path, cluster: str) -> LabState | None:
     """Return the folder's saved state for this cluster, or None. Raise `ExplainedError` if the file is unusable."""
     file = folder / LAB_FILE
     try:
-        state = msgspec.json.decode(read_file(file, BYTES_MAX), type=LabState)
+        state = msgspec.json.decode(read_own_file(file, BYTES_MAX), type=LabState)
     except FileNotFoundError:
         return None
     except OSError as error:

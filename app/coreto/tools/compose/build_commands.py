@@ -75,7 +75,7 @@ def build_jobs(plan: RunPlan, traits: EngineTraits, folder: Path) -> list[BuildJ
             if source.startswith("service:")
         }
         job_folder.mkdir(parents=True, exist_ok=True)
-        (job_folder / "Dockerfile").write_bytes(rewritten(text, base_tags, plan.owner).encode(errors="surrogateescape"))
+        (job_folder / "Dockerfile").write_bytes(rewritten(text, base_tags, plan.owner).encode(errors="replace"))
         if file is not None and os.path.isfile(f"{file}.dockerignore"):  # noqa: PTH113 -- it raises no error
             shutil.copyfile(f"{file}.dockerignore", job_folder / "Dockerfile.dockerignore")
         arguments = [
