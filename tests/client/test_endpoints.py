@@ -38,7 +38,7 @@ def test_subscribing_works_after_the_reference_broker_and_proxy_are_killed():
             chat.login("ana")
             chat.follow("ana", direct=True, after=0)
             chat.message("ana", "ana", "oi")
-            wait_until(chat.received, "the message arrives")
+            wait_until(chat.arrivals, "the message arrives")
             assert chat.check_cluster().observations.broker == "silent"
 
 

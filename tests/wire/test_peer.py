@@ -65,7 +65,7 @@ EXAMPLES = [
     JoinRedirect(replica="r-a", name="a", address="tcp://h:2"),
     JoinRefused(rule="name_taken"),
     RepairRequest(after=4, upto=12),
-    RepairReply(batches=BATCHES, commit=12),
+    RepairReply(batches=BATCHES, commit=12, commit_epoch=EPOCH),
     SnapshotRequest(transfer=(1, 2), number=3),
     SnapshotPart(transfer=(1, 2), number=3, body=b"rows", checksum=4, ends_page=True),
     SnapshotSent(transfer=(1, 2), number=3, losses=1),
@@ -115,7 +115,7 @@ EXAMPLES = [
     ),
     ForwardReply(number=5, code="ok", index=13, body=b"\x80"),
     ClockRequest(epoch=EPOCH, round=2, attempt=1),
-    ClockReply(epoch=EPOCH, round=2, attempt=1, time=1_700_000_000.25),
+    ClockReply(epoch=EPOCH, round=2, attempt=1, time=1_700_000_000.25, resolution=0.001),
     ClockAdjust(epoch=EPOCH, round=2, seconds=-0.5, round_trip=0.004, error=0.003),
 ]
 

@@ -119,8 +119,8 @@ SENTENCES = {
     ),
     "log_on_disk": N_("The servers of this cluster keep the log on their own disks: start this server without --log."),
     "other_version": N_(
-        "The other servers run a version of Coreto that applies the log differently: run the same version on every "
-        "machine (coreto --version)."
+        "The other servers run a different version of Coreto: upgrade every machine to the same version "
+        "(coreto --version)."
     ),
     "other_cluster": N_(
         "A different cluster is already running here, and {name} has the data of another, perhaps its only copy: keep "

@@ -67,13 +67,11 @@ class Echo(BackendMessage, frozen=True, kw_only=True, tag="echo"):
 
 
 class Overdue(BackendMessage, frozen=True, kw_only=True, tag="overdue"):
-    """Notifies the servers that a request is overdue, so that they measure their links. Servers before release 0.11
-    ignore it."""
+    """Notifies the servers that a request is overdue, so that they measure their links."""
 
 
 class Frontend(BackendMessage, frozen=True, kw_only=True, tag="frontend"):
-    """Tells a server the broker's port for clients, which the server passes on to them. Servers before release 0.14
-    ignore it."""
+    """Tells a server the broker's port for clients, which the server passes on to them."""
 
     port: int
 

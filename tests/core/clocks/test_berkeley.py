@@ -24,7 +24,7 @@ def test_clock_answer_is_assumed_to_take_half_the_round_trip():
     keeper = Timekeeper("b", "c")
     keeper.time.now += 0.016
     now = keeper.node.clock.read(keeper.time.now)
-    told = ClockReply(epoch=keeper.epoch, round=1, attempt=1, time=now - 0.008)
+    told = ClockReply(epoch=keeper.epoch, round=1, attempt=1, time=now - 0.008, resolution=0.0)
     keeper.receive(*(from_peer(name, told) for name in "bc"))
     assert keeper.report()["b"].offset == pytest.approx(0.0, abs=1e-6)
     assert keeper.adjusted() == {"b": 0.0, "c": 0.0}
@@ -41,7 +41,7 @@ def test_error_of_a_clock_measurement_is_half_the_round_trip():
 
 @pytest.mark.parametrize(
     ("ours", "theirs", "added"),
-    [(0.01, 0.0, 0.01), (0.001, 0.02, 0.02), (0.0, None, 1 / 64), (0.0, float("nan"), 1 / 64), (0.0, -1.0, 1 / 64)],
+    [(0.01, 0.0, 0.01), (0.001, 0.02, 0.02), (0.0, float("nan"), 1 / 64), (0.0, -1.0, 1 / 64)],
 )
 def test_clock_measurement_error_includes_the_resolution_of_both_clocks(ours, theirs, added):
     keeper = Timekeeper("b")
@@ -235,7 +235,7 @@ def test_answer_from_an_earlier_clock_synchronization_is_ignored():
 
 def test_clock_answer_for_a_different_epoch_is_ignored():
     keeper = Timekeeper("b", "c")
-    old = ClockReply(epoch=Epoch(0, ""), round=1, attempt=1, time=5.0)
+    old = ClockReply(epoch=Epoch(0, ""), round=1, attempt=1, time=5.0, resolution=0.0)
     keeper.receive(*(from_peer(name, old) for name in "bc"))
     assert keeper.events_of(ClockRound) == []
 
@@ -243,7 +243,7 @@ def test_clock_answer_for_a_different_epoch_is_ignored():
 @pytest.mark.parametrize("time", [math.nan, math.inf, -math.inf])
 def test_clock_answer_without_a_time_is_ignored(time):
     keeper = Timekeeper("b", "c")
-    keeper.receive(from_peer("b", ClockReply(epoch=keeper.epoch, round=1, attempt=1, time=time)))
+    keeper.receive(from_peer("b", ClockReply(epoch=keeper.epoch, round=1, attempt=1, time=time, resolution=0.0)))
     keeper.reply_with_offsets(("c", 0.5))
     assert keeper.left_out() == {"b": "no_time"}
     assert keeper.adjusted() == {"c": -0.25}

@@ -30,7 +30,7 @@ class Timekeeper(Server):
         self.asked = self.take_sent(ClockRequest)
 
     def reply_with_offsets(
-        self, *heads: tuple[str, float], attempt: int = 1, number: int = 0, resolution: float | None = 0.0
+        self, *heads: tuple[str, float], attempt: int = 1, number: int = 0, resolution: float = 0.0
     ) -> None:
         """Answer with clocks that are ahead of ours by these seconds; by default in the last round."""
         now = self.node.clock.read_corrected(self.time.now)

@@ -52,7 +52,10 @@ def damaged(batches: Sequence[Batch], *firsts: int, header: bool = True) -> Disk
 
 
 def give(*batches: Batch, commit: int = 0, name: str = "a") -> RepairReply:
-    return from_peer(name, RepairReply(batches=tuple(batches), commit=commit))
+    """Return a peer's reply. Its last committed entry has the epoch of the last batch that begins at or before it."""
+    committed = [batch for batch in batches if batch.first <= commit]
+    commit_epoch = committed[-1].epoch if committed else Epoch(1, "r-a")
+    return from_peer(name, RepairReply(batches=tuple(batches), commit=commit, commit_epoch=commit_epoch))
 
 
 class Patient:

@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 
 from coreto.core.consensus.bootstrap import ANNOUNCEMENT_REPEATS, RETRY_INTERVAL, ClusterBootstrap, ClusterDiscovery
 from coreto.wire.log import Config, Voter
+from coreto.wire.peer import PEER_VERSION
 from coreto.wire.services import RankRequest
 
 ROWS = [["r-a", "a"], ["r-b", "b"], ["r-c", "c"]]
@@ -117,7 +118,7 @@ def test_server_that_expects_a_different_number_of_founders_is_ignored():
 
 @pytest.mark.parametrize("wrong", [{"cluster": ""}, {"cluster": 7}, {"genesis": 7}])
 def test_joining_server_ignores_a_member_list_without_a_cluster_id_or_founding_voters(wrong):
-    members = {"cluster": "c1", "genesis": [["r-a", "a"]]}
+    members = {"cluster": "c1", "genesis": [["r-a", "a"]], "apply": PEER_VERSION}
     discovery = ClusterDiscovery(0.0)
     discovery.on_members(members | wrong)
     assert discovery.initial_config is None

@@ -172,7 +172,7 @@ THEIRS = rows(epoch(2, "c"), 4, 2, first=5, chain=FIRST.chain, text="w")
 def test_repair_requests_earlier_entries_until_the_received_entries_connect_to_the_log(header):
     patient = Patient(damaged(LOG, 9, header=header))
     patient.receive(give(THEIRS[1], commit=10))
-    assert (patient.unsynced, patient.asked()[-1]) == ([], ("a", 5, 12))
+    assert (patient.unsynced, patient.asked()[-1]) == ([], ("a", 5, 10))
     patient.receive(give(*THEIRS, commit=10))
     patient.sync()
     assert patient.repair.done
@@ -195,12 +195,12 @@ def test_repair_takes_only_entries_that_the_peer_has_committed():
     patient = Patient(damaged(LOG, 9))
     patient.receive(give(THEIRS[1], commit=10))
     patient.receive(give(*THEIRS, commit=9))
-    assert (patient.unsynced, patient.ask_again()[0]) == ([], ("a", 5, 12))
+    assert (patient.unsynced, patient.ask_again()[0]) == ([], ("a", 5, 10))
 
 
 def test_different_uncommitted_entries_of_a_peer_do_not_replace_ours():
     patient = Patient(damaged(LOG, 9))
-    patient.receive(give(THEIRS[1], commit=9))
+    patient.receive(give(THEIRS[1], commit=4))
     assert (patient.unsynced, patient.ask_again()[0]) == ([], ("a", 9, 12))
 
 

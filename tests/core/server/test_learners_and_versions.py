@@ -1,16 +1,17 @@
-"""Learners that join and leave, and versions that apply the log differently (replication.md §9)."""
+"""Learners that join and leave, and servers of other versions (replication.md §9)."""
 
 import itertools
 
 import pytest
 
 from coreto.core.consensus.bootstrap import JOIN_TIMEOUT, JOIN_TIMEOUT_WITHOUT_REFERENCE, ClusterDiscovery
-from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Epoch
-from coreto.wire.peer import Append, HelloReply, Join, JoinRefused, Leave
+from coreto.journal.events import ClusterRefused
+from coreto.wire.log import POSITION_ZERO, Epoch
+from coreto.wire.peer import PEER_VERSION, Append, Hello, HelloReply, Join, JoinRefused, Leave, StaleEpoch
 from tests.support.machines import Server, establish, from_peer
 
 VOTERS = ("a", "b", "c")
-OTHER = APPLY_VERSION + 1
+OTHER = PEER_VERSION + 1
 
 
 @pytest.fixture
@@ -66,7 +67,7 @@ def test_stopping_voter_does_not_send_a_leave_message(c):
 
 
 def test_learner_of_a_different_version_is_refused(c):
-    c.receive(join(apply=OTHER))
+    c.receive(join(peer_version=OTHER))
     assert [(to, message.rule) for to, message in c.take_sent(JoinRefused)] == [("d", "other_version")]
     assert learners(c) == []
 
@@ -80,25 +81,42 @@ def test_refused_learner_of_a_different_version_halts_and_reports_the_reason():
 
 def test_voter_halts_if_its_peers_have_a_different_version():
     server = Server("a", VOTERS, greeted=False)
-    answer = HelloReply(nonce=0, accepted=True, promised=Epoch(0, ""), match=0, apply=OTHER)
+    answer = HelloReply(nonce=0, accepted=True, promised=Epoch(0, ""), match=0, peer_version=OTHER)
     server.receive(from_peer("b", answer, incarnation=0))
     assert "coreto --version" in server.halted
 
 
 def test_voter_that_was_not_upgraded_does_not_halt_the_majority(c):
     c.receive(
-        from_peer("b", HelloReply(nonce=0, accepted=True, promised=Epoch(0, ""), match=0, apply=APPLY_VERSION - 1))
+        from_peer(
+            "b", HelloReply(nonce=0, accepted=True, promised=Epoch(0, ""), match=0, peer_version=PEER_VERSION - 1)
+        )
     )
     assert not c.halted
 
 
+def test_running_voter_of_an_older_version_is_ignored_until_it_is_upgraded(c):
+    def greet(version, incarnation):
+        hello = Hello(promised=c.node.replica.promised, last=9, nonce=incarnation, peer_version=version)
+        c.receive(from_peer("b", hello, incarnation=incarnation))
+        c.receive(from_peer("b", StaleEpoch(promised=Epoch(9, "r-b")), incarnation=incarnation))
+
+    greet(PEER_VERSION - 1, 5)
+    greet(PEER_VERSION - 1, 6)
+    assert c.node.status(c.time.now)["role"] == "coordinator"
+    assert [reply.peer_version for _to, reply in c.take_sent(HelloReply)] == [PEER_VERSION] * 2
+    assert [event.older for event in c.events if isinstance(event, ClusterRefused)] == [True]
+    greet(PEER_VERSION, 7)
+    assert c.node.status(c.time.now)["role"] != "coordinator"
+
+
 def members(**fields):
-    return {"cluster": "c1", "genesis": [["r-a", "a"]], **fields}
+    return {"cluster": "c1", "genesis": [["r-a", "a"]], "apply": PEER_VERSION, **fields}
 
 
 def test_newcomer_joins_a_cluster_of_the_same_version():
     newcomer = ClusterDiscovery(0.0)
-    newcomer.on_members(members(apply=APPLY_VERSION))
+    newcomer.on_members(members(apply=PEER_VERSION))
     assert newcomer.cluster == "c1"
     assert not newcomer.has_other_version
 

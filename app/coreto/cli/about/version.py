@@ -25,7 +25,7 @@ def version_lines() -> list[str]:
 
 
 def formats() -> dict[str, int]:
-    """Return the newest format of each kind that this program reads. Servers of one cluster need the same `log`."""
+    """Return the newest format of each kind that this program reads. Servers of one cluster need the same `peer`."""
     # Each number is defined beside the code that reads its format. Only `--version` should pay for these imports.
     from coreto.journal import file as journal
     from coreto.launcher.data import lab_state
@@ -38,9 +38,11 @@ def formats() -> dict[str, int]:
     from coreto.tools.check.classes import class_check, decisions
     from coreto.tools.check.system import record
     from coreto.wire.log import APPLY_VERSION
+    from coreto.wire.peer import PEER_VERSION
 
     return {
         "log": APPLY_VERSION,
+        "peer": PEER_VERSION,
         server.FILE_NAME: server.FORMAT,
         reference.FILE_NAME: newest_format(reference.MIGRATIONS),
         "backup": backup.FORMAT,

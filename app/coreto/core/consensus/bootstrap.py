@@ -21,7 +21,8 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from coreto.wire.log import APPLY_VERSION, Config, Voter
+from coreto.wire.log import Config, Voter
+from coreto.wire.peer import PEER_VERSION
 from coreto.wire.replies import read_integer, read_list_rows
 from coreto.wire.services import Members, RankRequest, Request
 
@@ -187,7 +188,7 @@ class ClusterDiscovery:
         self.waits_for_reference = False
         """Whether the broker is there, but the reference does not answer."""
         self.has_other_version = False
-        """Whether the cluster executes log entries by other rules than we do (its `APPLY_VERSION` differs)."""
+        """Whether the cluster's `PEER_VERSION` differs from ours."""
         self.cluster = ""
         """The id of the cluster, once it is found."""
         self.initial_config: Config | None = None
@@ -232,14 +233,14 @@ class ClusterDiscovery:
 
     def on_members(self, data: dict[str, Any]) -> None:
         """Store the cluster id and the initial voters (`genesis`) from the first valid reply to `members`. If the reply
-        has another `APPLY_VERSION` (`apply`), only set `has_other_version`."""
+        has another `PEER_VERSION` (`apply`), only set `has_other_version`."""
         if self.initial_config is not None:
             return
         cluster = data.get("cluster")
         rows = data.get("genesis")
         if not isinstance(cluster, str) or not cluster or not isinstance(rows, list):
             return
-        if data.get("apply", APPLY_VERSION) != APPLY_VERSION:
+        if data.get("apply") != PEER_VERSION:
             self.has_other_version = True
             return
         voters = _read_voters(rows)

@@ -35,8 +35,8 @@ from coreto.core.consensus.joining import connect_peer
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.replication import CoordinatorState
 from coreto.journal.events import MembersChanged, VoterMissing
-from coreto.wire.log import APPLY_VERSION, Config, Epoch, Voter, is_majority
-from coreto.wire.peer import Join, JoinRedirect, JoinRefused, Leave
+from coreto.wire.log import Config, Epoch, Voter, is_majority
+from coreto.wire.peer import PEER_VERSION, Join, JoinRedirect, JoinRefused, Leave
 from coreto.wire.refusal import RefusalError
 
 LEARNERS_MAX = 64
@@ -197,9 +197,7 @@ class Membership:
             return
         # Connect even if nothing seems to have changed: a late HELLO may have led us to an old address of the learner.
         self._connect_sender(message)
-        # `apply` is the version of the sender's rules for applying entries, and `is_streamed` says whether its log is
-        # in NATS. Both must equal ours.
-        if message.apply != APPLY_VERSION:
+        if message.peer_version != PEER_VERSION:
             self._outbox.send(message.sender, JoinRefused(rule="other_version"))
             return
         if message.is_streamed != self._replica.is_streamed:
@@ -390,7 +388,7 @@ class Membership:
         voters = self._log.config.voters
         newest_by_name = {voter.name: voter.replica for voter in voters}
         for voter in voters:
-            # Of two voters with one name, remove the older. Coordinators up to release 0.5.0 leave such a pair.
+            # Of two voters with one name, remove the older. A stored log may have such a pair.
             if newest_by_name[voter.name] != voter.replica:
                 return self._config_without(voter.replica)
         if len(voters) < self._target_voter_count:

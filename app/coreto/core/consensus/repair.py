@@ -242,7 +242,7 @@ class Repair:
     def _detect_dead_tail(self, reply: RepairReply) -> bool:
         """If the sender's last committed entry proves that the end of our log can never be committed, repair only up to
         that entry, and drop the rest. Return whether it does."""
-        if self._differs_at or reply.commit_epoch is None:
+        if self._differs_at:
             return False
         if not self._commit_index < reply.commit <= self._damaged_ranges[0].last:
             return False

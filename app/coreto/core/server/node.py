@@ -72,8 +72,9 @@ from coreto.core.server.timer_pause import TimerPause
 from coreto.texts import Sentence
 from coreto.wire.broker_messages import BackendMessage, Echo, OtherCluster, Overdue, RegisterSession, Work
 from coreto.wire.envelope import read
-from coreto.wire.log import APPLY_VERSION, Batch
+from coreto.wire.log import Batch
 from coreto.wire.peer import (
+    PEER_VERSION,
     AnyPeerMessage,
     Append,
     AppendAccepted,
@@ -170,7 +171,7 @@ class Node:
         """The addresses of programs other than servers, for clients (see `ServerList`). The driver sets it, and the
         next two."""
         self.locations: dict[str, str] = {}
-        self.has_launcher: bool | None = None
+        self.has_launcher = True
 
     def _create_cluster_components(self, context: Context, stored: StoredState, environment: Environment) -> None:
         """Create the components that keep in touch with the other servers, the broker and the reference."""
@@ -679,8 +680,8 @@ class Node:
         return handlers
 
     def _on_hello_reply(self, message: HelloReply, now: float) -> None:
-        if message.apply != APPLY_VERSION:
-            # The sender applies entries by other rules, so one of us must stop. If a majority has accepted us already,
+        if message.peer_version != PEER_VERSION:
+            # The sender runs another release, so one of us must stop. If a majority has accepted us already,
             # that is the sender. Otherwise we halt.
             if not self._handshake.is_complete:
                 self._halt(Sentence("other_version"))
