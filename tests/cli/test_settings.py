@@ -299,13 +299,6 @@ def test_settings_file_accepts_non_breaking_spaces_in_values_and_underscores_in_
     assert (options.user, options.base_port) == ("ana maria", 6000)
 
 
-def test_old_setting_name_still_works(write, monkeypatch):
-    write('shape = "text"')
-    assert (parse(["view"]).publications, parse(["up"]).publications) == ("text", None)
-    monkeypatch.setenv("CORETO_SHAPE", "json")
-    assert parse(["view"]).publications == "json"
-
-
 def test_settings_file_saved_with_a_txt_extension_gives_a_warning(write, capsys):
     write("servers = 5", "coreto.toml.txt")
     assert parse(["up"]).servers == 3
@@ -323,3 +316,20 @@ def test_path_that_the_system_encoding_cannot_represent_gives_a_clear_error(writ
     write('data = "lição"')
     monkeypatch.setattr(os, "fsencode", lambda path: os.fspath(path).encode("ascii"))
     assert "data: this system cannot use these characters" in refusal(capsys, "up")
+
+
+@pytest.mark.parametrize(
+    "line", ["older-forms = true", "older_forms = false", 'shape = "text"', "[up]\nolder-forms = true"]
+)
+def test_retired_setting_gets_one_notice_and_the_others_apply(write, capsys, line):
+    write(f"servers = 5\n{line}")
+    assert parse(["up"]).servers == 5
+    (notice,) = capsys.readouterr().err.splitlines()
+    assert notice.startswith(f"coreto.toml:{len(line.splitlines()) + 1}: ")
+    assert "has no effect" in notice
+
+
+def test_empty_dialect_file_is_accepted_with_a_warning(folder, capsys):
+    (folder / "mine.toml").write_text("# nothing yet\n")
+    parse(["up", "--dialect", "mine.toml"])
+    assert capsys.readouterr().err == "The dialect mine.toml is empty, so it translates nothing.\n"
