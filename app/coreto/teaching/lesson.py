@@ -55,6 +55,8 @@ class Term(msgspec.Struct, frozen=True):
     meaning: str
     code: str = ""
     """The file that implements it, as a path in the package."""
+    is_link_dead: bool = False
+    """Whether that file or function is missing. A teacher's lesson may be older than today's code."""
 
 
 class Card(msgspec.Struct, frozen=True):
@@ -119,6 +121,6 @@ class Plan(NamedTuple):
     notes: list[tuple[int, str]]
     """Everything that the class does not see, except headings and comments."""
     warnings: tuple[tuple[int, str], ...] = ()
-    """At most one: the first line that seems to be written for a newer format than the file declares, with advice."""
+    """Lines that the author should look at, each with advice, such as a dead link to our code."""
     lines: tuple[str, ...] = ()
     """The file without its comments, from which the speaker notes are made."""

@@ -59,8 +59,8 @@ from coreto.teaching.lesson_cards import (
     read_fact,
 )
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE, roles_in
-from coreto.teaching.manual import chapters
-from coreto.texts import _
+from coreto.teaching.manual import chapters, source_of, source_of_function
+from coreto.texts import N_, _
 from coreto.texts.user_text import UnreadableError, as_typed
 
 CARDS_MAX = 60
@@ -149,7 +149,7 @@ def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: 
         actions=[(number, line.removeprefix("> ")) for number, line in code_lines(on_cards, "")],
         facts=[(number, read_fact(number, line, version)) for number, line in check_lines],
         notes=notes + unclosed,
-        warnings=(*_warnings(blocks, on_cards, version), *_actions_that_never_run(on_cards)),
+        warnings=(*_warnings(blocks, on_cards, version), *_actions_that_never_run(on_cards), *_dead_links(terms, code)),
         lines=tuple(lines),
     )
 
@@ -204,7 +204,18 @@ def _list_items(blocks: list[Block]) -> list[Block]:
 
 def _function_links(blocks: list[Block]) -> dict[Block, Term]:
     links = {block: _FUNCTION_LINK.fullmatch(block.text) for block in blocks if block.kind == "text"}
-    return {block: Term(link[2], link[1], link[3]) for block, link in links.items() if link}
+    return {
+        block: Term(link[2], link[1], link[3], is_link_dead=not source_of_function(link[3], link[2]))
+        for block, link in links.items()
+        if link
+    }
+
+
+def _dead_links(terms: Mapping[Block, Term], functions: Mapping[Block, Term]) -> list[tuple[int, str]]:
+    targets = [(block, term.code) for block, term in terms.items() if term.is_link_dead]
+    targets += [(block, f"{term.code}: {term.name}") for block, term in functions.items() if term.is_link_dead]
+    advice = N_("the link to {target} is dead, because Coreto's code has changed: update or remove it")
+    return [(block.line, _(advice, target=target)) for block, target in targets]
 
 
 def _check_ending(section: list[Block], version: int) -> None:
@@ -288,7 +299,10 @@ def _term(block: Block, heading: Block, version: int) -> Term | None:
     if not (bold and block.kind == "bullet" and _TERMS_HEADING.match(name)):
         return None
     link = _CODE_LINK.search(bold[2])
-    return Term(bold[1].rstrip(":."), _CODE_LINK.sub("", bold[2]), link[1] if link else "")
+    file = link[1] if link else ""
+    return Term(
+        bold[1].rstrip(":."), _CODE_LINK.sub("", bold[2]), file, is_link_dead=bool(file) and not source_of(file)
+    )
 
 
 def _check_roles(on_cards: list[Block], around_cards: list[Block]) -> None:

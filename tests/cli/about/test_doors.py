@@ -7,7 +7,6 @@ import pytest
 
 from coreto.cli.about.short_help import GROUPS
 from coreto.cli.commands import COMMANDS
-from coreto.cli.teaching.learn import MANUAL, NUMBERED
 from coreto.teaching.learning_path import steps
 from coreto.teaching.scenarios.reading import names
 from coreto.texts import LANGUAGES
@@ -48,8 +47,7 @@ def test_learning_path_lists_the_tour_lessons_scenarios_and_scripts(language):
     assert found[0] == "tour"
     assert {"first-chat", "own-client", "figure-8", *names()} <= set(found)
     assert len(set(found)) == len(found)
-    assert [step["number"] for step in listed] == list(range(1, len(listed) + 1))
-    assert {MANUAL, *(step.name for step in steps(language))} == set(NUMBERED)
+    assert found == [step.name for step in steps(language)]
 
 
 def test_scenario_is_listed_under_its_lesson():
@@ -58,9 +56,7 @@ def test_scenario_is_listed_under_its_lesson():
     assert lines[place - 1 : place + 2] == [["Which", "clock"], ["lesson", "clocks"], ["scenario", "clocks-and-a-liar"]]
 
 
-def test_learn_command_runs_a_step_given_by_number_or_by_name():
-    page = run("guide", "ten-minutes", "--lang", "en").stdout
-    assert run("learn", "2", "--lang", "en").stdout == page == run("learn", "ten-minutes", "--lang", "en").stdout
+def test_learn_command_runs_a_step_given_by_name():
     assert "Figure 8" in run("learn", "figure-8", "--lang", "en", commands="quit\n").stdout
 
 

@@ -40,10 +40,6 @@ def test_terminal_lesson_runs_its_steps_and_saves_an_html_report(go_on, tmp_path
     assert "coordinator-killed" in go_on()[0], "the list again"
 
 
-def test_lesson_can_be_chosen_by_its_number(go_on):
-    assert go_on("/learn 1") == go_on("/learn coordinator-killed")
-
-
 def test_learn_command_opens_the_lesson_in_the_browser(go_on, control, monkeypatch):
     monkeypatch.setattr("coreto.launcher.program.desktop.has_browser", lambda: False)
     assert "Open this address in a browser" in go_on("/learn bully")[0]

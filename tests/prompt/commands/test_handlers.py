@@ -726,7 +726,7 @@ def test_servers_and_status_commands_keep_backward_compatible_json_keys(session)
 def test_learn_command_lists_lessons_first_and_accepts_old_aliases_for_the_tour(run):
     names = [line.split()[0] for line in run("/learn").splitlines()[2:]]
     assert (names[0], names[names.index("first-steps") - 1]) == ("first-chat", "own-client")
-    assert run("/learn first-steps") == run("/learn 0") == run("/tour") == run("/lab tour")
+    assert run("/learn first-steps") == run("/tour") == run("/lab tour")
 
 
 def test_renaming_another_channel_leaves_the_open_conversation_alone(run, session, chat):

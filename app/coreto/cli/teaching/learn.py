@@ -32,7 +32,6 @@ from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.teaching.learning_path import KINDS, Step, steps
 from coreto.teaching.lesson import LENSES, LETTERS, Card, Plan
 from coreto.teaching.lesson_roles import VOTERS_MIN
-from coreto.teaching.manual import chapters, documents, find_chapter
 from coreto.texts import _, choose_language
 from coreto.texts.user_text import excerpt, with_home
 
@@ -45,60 +44,39 @@ COMMANDS = {
     "exercise": ("learn",),
 }
 """For each kind of step, the command that runs it: the words between `coreto` and the step's name."""
-NUMBERED = (
-    "tour", "ten-minutes", "first-chat", "failover", "clocks", "partition", "own-client", "blank-disk",
-    "clocks-and-a-liar", "coordinator-killed", "duplicate-requests", "first-election", "highest-returns",
-    "lamport-and-wall-clock", "lossy-network", "no-majority", "paused-coordinator", "prefix-topics", "reference-lost",
-    "slow-joiner", "split-brain", "killed-before-the-reply", "highest-rank-with-an-old-log", "figure-8", "same-counter",
-    "isolated-coordinator", "late-short-append", "promise-before-sync", "erased-folder", "two-coordinators",
-    "rolled-back-write", "bully", "vector-clocks", "pizza-twice", "majority-of-one", "stubborn-winner",
-    "only-in-memory", "broken-promise", "majority-is-not-enough",
-    "request-reply", "publish-subscribe",
-    "lamport", "berkeley", "bully-election", "majority-election", "replicated-chat",
-    "slow-coordinator",
-)  # fmt: skip
-"""The steps by number, from 1: `coreto learn 3` is `first-chat`. An earlier release showed these numbers, so they must
-not change when the path is reordered. Add new names at the end."""
-MANUAL = "ten-minutes"
-"""A page of the manual that has a number in `NUMBERED`, but is not on the path."""
 
 
 def run_learn(options: argparse.Namespace) -> int:
     language = choose_language(options.lang, os.environ)
     path = steps(language)
-    manual = find_chapter(MANUAL, chapters(documents(), language))
-    assert manual is not None
-    numbered = {step.name: step for step in path} | {MANUAL: Step("lesson", manual.name, manual.title, path[0].part)}
     wants_all = (options.step or "").lower() in ALL_WORDS and not os.path.isfile(options.step)  # noqa: PTH113 -- never raises
     is_list = options.step is None or wants_all
     if is_list and options.json:
-        order = {step.name: place for place, step in enumerate(path, 1)}
-        listed = [_data(number, numbered[name], order.get(name)) for number, name in enumerate(NUMBERED, 1)]
+        listed = [_data(step, order) for order, step in enumerate(path, 1)]
         show_data({"steps": listed, "solved_exercises": sorted(solved_exercises(options.data))})
         return DONE
     if is_list:
         is_brief = sys.stdout.isatty() and not wants_all
         show_lines(_first_screen(path) if is_brief else _listed(path, solved_exercises(options.data)))
         return DONE
-    for number, name in enumerate(NUMBERED, 1):
-        if options.step.lower() in (str(number), name, numbered[name].name):
-            if numbered[name].kind == "exercise":
-                return write_starter(name, as_json=options.json)
-            if numbered[name].kind == "lesson" and not options.json:
-                offer_exercises(name)
-            chosen = parse([*_command(numbered[name]), "--lang", language, *(["--json"] * options.json)])
-            return int(chosen.run(chosen))
-    return _read_file(options)
+    step = next((step for step in path if step.name == options.step.lower()), None)
+    if step is None:
+        return _read_file(options, [step.name for step in path])
+    if step.kind == "exercise":
+        return write_starter(step.name, as_json=options.json)
+    if step.kind == "lesson" and not options.json:
+        offer_exercises(step.name)
+    chosen = parse([*_command(step), "--lang", language, *(["--json"] * options.json)])
+    return int(chosen.run(chosen))
 
 
 def _command(step: Step) -> tuple[str, ...]:
     return (*COMMANDS[step.kind], step.name)
 
 
-def _data(number: int, step: Step, order: int | None) -> dict[str, object]:
-    """Return a step for --json. `order` is its position on the path, or None for `MANUAL`."""
-    kind = step.kind if order else "page"
-    return {"number": number, **step._asdict(), "command": _command(step), "kind": kind, "order": order}
+def _data(step: Step, order: int) -> dict[str, object]:
+    """Return a step for --json. `order` is its position on the path."""
+    return {**step._asdict(), "command": _command(step), "order": order}
 
 
 def _first_screen(path: list[Step]) -> Iterator[str]:
@@ -131,13 +109,13 @@ def _listed(path: list[Step], solved_names: set[str]) -> Iterator[str]:
     yield _("To begin, run `coreto learn tour`.")
 
 
-def _read_file(options: argparse.Namespace) -> int:
-    """Check a teacher's own lesson, and print how Coreto has understood it. This also handles her own exercise, and a
+def _read_file(options: argparse.Namespace, step_names: list[str]) -> int:
+    """Check a teacher's own lesson, and print how Coreto has understood it. This also handles an exercise file, and a
     mistyped name of a step."""
     wanted = options.step
     file = Path(with_home(wanted))
     if not (os.path.lexists(file) or file.suffix or len(file.parts) > 1):
-        if near := nearest(wanted, list(NUMBERED)):
+        if near := nearest(wanted, step_names):
             raise CommandError(_("There is no step {name}. Did you mean {near}?", name=wanted, near=near), USAGE)
         raise CommandError(_("There is no step {name}. To see all steps, run `coreto learn all`.", name=wanted), USAGE)
     if file.name.lower().endswith(PYTHON_ENDINGS):

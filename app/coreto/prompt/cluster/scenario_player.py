@@ -50,26 +50,21 @@ class _AcceptEveryCommand:
     open = nullcontext
 
 
-NUMBERED_FIRST = ("coordinator-killed", "no-majority", "clocks-and-a-liar")
-"""The scenarios that `/learn 1` to `/learn 3` start. A release showed these numbers, so they must not change."""
-
-
 def lessons() -> dict[str, Scenario]:
     """Return the scenarios that contain commands; the keys are their names."""
-    scenarios = {name: read(name, _AcceptEveryCommand()) for name in dict.fromkeys([*NUMBERED_FIRST, *names()])}  # type: ignore[arg-type]  # nothing is executed by it
+    scenarios = {name: read(name, _AcceptEveryCommand()) for name in names()}  # type: ignore[arg-type]  # nothing is executed by it
     return {name: scenario for name, scenario in scenarios.items() if any(step.do for step in scenario.steps)}
 
 
 class ScenarioPlayer:
     """A lesson in progress."""
 
-    def __init__(self, name_or_number: str) -> None:
-        """Begin the lesson with this name or number; raise `ChatError` if there is none."""
+    def __init__(self, name: str) -> None:
+        """Begin the lesson with this name; raise `ChatError` if there is none."""
         scenarios = lessons()
-        by_number = {str(number): name for number, name in enumerate(scenarios, 1)}
-        self._name = by_number.get(name_or_number, name_or_number)
+        self._name = name
         if self._name not in scenarios:
-            raise ChatError(_("There is no step {name}: type /learn all to see the steps.", name=name_or_number))
+            raise ChatError(_("There is no step {name}: type /learn all to see the steps.", name=name))
         self._scenario = scenarios[self._name]
         self._steps = [step.do for step in self._scenario.steps if step.do]
         self._servers: dict[str, str] = {}

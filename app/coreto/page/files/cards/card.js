@@ -109,11 +109,17 @@ export function Sheet({ lesson }) {
   return html`<ol class="lesson-sheet">${lesson.sheet.map(question)}</ol>`;
 }
 
+/** @param {{ term: import("./types.js").Term, label: string }} props */
+export const CodeLink = ({ term, label }) =>
+  term.is_link_dead
+    ? html`<span class="soft lesson-dead-link">${lessonTexts().deadLink(label)}</span>`
+    : html`<a href="code?file=${term.code}" target="_blank">${label}</a>`;
+
 /** @param {{ lesson: import("./types.js").Lesson }} props */
 export function Terms({ lesson: { terms } }) {
   /** @param {(typeof terms)[0]} term */
-  const item = ({ name, meaning, code }) =>
-    html`<li><b>${marked(name)}:</b> ${marked(meaning)}${" "}
-      ${code && html`<a href="code?file=${code}" target="_blank">${code.split("/").at(-1)}</a>`}</li>`;
+  const item = (term) =>
+    html`<li><b>${marked(term.name)}:</b> ${marked(term.meaning)}${" "}
+      ${term.code && html`<${CodeLink} term=${term} label=${term.is_link_dead ? term.code : term.code.split("/").at(-1)} />`}</li>`;
   return terms.length > 0 && html`<ul class="lesson-terms" aria-label=${lessonTexts().terms}>${terms.map(item)}</ul>`;
 }

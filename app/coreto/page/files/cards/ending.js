@@ -8,7 +8,7 @@ import { ExercisesOf } from "../learn/exercises.js";
 import { PuzzlesOf } from "../puzzles/offers.js";
 import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
-import { Sheet, Terms, failureOf } from "./card.js";
+import { CodeLink, Sheet, Terms, failureOf } from "./card.js";
 import { followingLesson, goOn } from "./guiding.js";
 import { player } from "./learner.js";
 import { marked } from "./marked.js";
@@ -30,10 +30,11 @@ const Summary = ({ lesson }) =>
     <${Glossary} lesson=${lesson} />`;
 
 /** The function comes from the running program, so it is never out of date. @param {{ code: import("./types.js").Term }} props */
-function Code({ code: { name, meaning, code: file } }) {
+function Code({ code: term }) {
+  const { name, meaning, code: file } = term;
   const [source, setSource] = useState("");
   useEffect(() => void app.link.get("code", { file, function: name }).then(setSource, () => {}), [file, name]);
-  return html`<p>${marked(meaning)} <a href="code?file=${file}" target="_blank">${file}</a></p>
+  return html`<p>${marked(meaning)} <${CodeLink} term=${term} label=${term.is_link_dead ? `${file}: ${name}` : file} /></p>
     ${source && html`<pre class="lesson-source" tabindex="0"><code>${source.trimEnd()}</code></pre>`}`;
 }
 

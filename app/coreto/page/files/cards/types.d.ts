@@ -32,6 +32,7 @@ export interface Term {
   name: string;
   meaning: string;
   code: string;
+  is_link_dead: boolean;
 }
 
 export interface Lesson {
