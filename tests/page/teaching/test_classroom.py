@@ -117,9 +117,9 @@ def test_lesson_terms_link_to_served_code_and_no_other_file_is_served(tmp_path):
     try:
         for lesson in (*lessons(PAGES, "en"), *lessons(PAGES, "pt")):
             assert len(lesson.terms) >= 3
-            assert {site.ask(f"/code?file={term.code}").status for term in lesson.terms} == {200}
-        assert b"class CoordinatorState" in site.ask("/code?file=core/consensus/replication.py").body
+            assert {site.ask(f"/manual/app/coreto/{term.code}").status for term in lesson.terms} == {200}
+        assert b"class CoordinatorState" in site.ask("/manual/app/coreto/core/consensus/replication.py").body
         for path in ("", "machines/nothing.py", "page/web/access_keys.py", "machines/../page/keys.py"):
-            assert site.ask(f"/code?file={path}").status == 404
+            assert site.ask(f"/code?file={path}&function=__init__").status == 404
     finally:
         site.server.stop()

@@ -37,7 +37,7 @@ A: stored
 ```
 **Answer A · Log.** {#majority} of {#voters} are enough.
 
-My note on {homework}, with [the lab](../lab.md).
+My note on {homework}, __init__, \\\\lab\\aulas and a*b*c, with [the lab](../lab.md).
 
 | who | what |
 |---|--:|
@@ -96,7 +96,8 @@ def test_every_link_and_picture_works_offline_on_a_phone(site, browser):
         for address in waiting:
             answer = site.ask(address.removeprefix(f"http://{site.host}"))
             assert (answer.status, bool(answer.body)) == (200, True), address
-            if answer.headers.get_content_type() != "text/html":
+            # One test below opens a source file; they all have the same layout.
+            if answer.headers.get_content_type() != "text/html" or b'class="source"' in answer.body:
                 continue
             page.goto(address)
             seen = page.evaluate(READ_PAGE)
@@ -114,10 +115,33 @@ def test_every_link_and_picture_works_offline_on_a_phone(site, browser):
     assert errors == []
 
 
-@pytest.mark.parametrize("lang", ["en", "pt"])
-def test_no_link_of_the_users_manual_is_reduced_to_text(site, lang):
-    for name in (name for name in PAGES if name.startswith(f"{lang}/") and name.endswith(".md")):
-        assert not re.search(r" \((\.\./|[\w/-]+\.md[#)])", text_of(site.ask(f"/manual/docs/{name}"))), name
+def test_no_link_of_the_manual_is_reduced_to_text(site):
+    for name in (name for name in PAGES if name.endswith(".md")):
+        page = site.ask(f"/manual/docs/{name}").body.decode()
+        assert not re.search(r" \((\.\./|[\w/-]+\.md[#)])", page), name
+
+
+def test_source_file_is_a_page_with_a_way_back_and_can_be_saved(site, browser):
+    source = PAGES["protocol/starters/server.mjs"]
+    with browser.new_context(viewport={"width": 320, "height": 640}) as context:
+        page = context.new_page()
+        page.goto(f"http://{site.host}/manual/docs/protocol/starters")
+        page.get_by_role("link", name="server.mjs").click()
+        page.wait_for_url("**/server.mjs")
+        assert page.locator(".source").text_content() == source.decode()
+        assert page.evaluate(READ_PAGE)["overflow"] == 0
+        with page.expect_download() as download:
+            page.get_by_role("link", name="Save this file").click()
+        assert download.value.path().read_bytes() == source
+        page.get_by_role("button", name="Go back").click()
+        page.wait_for_url("**/starters")
+
+
+@pytest.mark.parametrize(("path", "root"), [("/nothing", ""), ("/manual/docs/en/nothing.md", "../../../")])
+def test_wrong_address_says_so_and_links_to_the_manual(site, path, root):
+    answer = site.ask(path, Accept="text/html")
+    assert (answer.status, b"There is no page at this address." in answer.body) == (404, True)
+    assert f'href="{root}manual/docs/en/README.md"'.encode() in answer.body
 
 
 def test_page_follows_the_chosen_theme_and_prints_black_on_white(site, browser):
@@ -155,7 +179,8 @@ def test_own_plan_says_actions_in_words_and_keeps_the_notes(site):
     answer = site.ask(plan_path(site, "minha%20aula.md"))
     assert (
         "1. s1 dies. Can we still write? A: Yes B: No Coreto does this: Kill s1. Send the message “<b>oi</b> *so*”. "
-        "Answer A · Log. 2 of 3 are enough. My note on {homework}, with the lab. who what ana 1 "
+        "Answer A · Log. 2 of 3 are enough. My note on {homework}, __init__, \\\\lab\\aulas and a*b*c, "
+        "with the lab. who what ana 1 "
         "2. It returns. Coreto does this: Restart the servers that are down. Run /drop s1 s2 10%. "
         "Cut s1, s2 and s3 off from each other. Pause s2 and s3. Send the message “2 are gone”."
     ) in text_of(answer)

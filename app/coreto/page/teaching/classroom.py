@@ -437,18 +437,13 @@ async def _current_time(_call: RouteCall) -> Answer:
 
 
 async def _source_code(call: RouteCall) -> Answer:
-    """Return the source file of a term, or only its `function`."""
-    from coreto.teaching.manual import source_of, source_of_function
+    """Return the function that a lesson shows under "The code"."""
+    from coreto.teaching.manual import source_of_function
 
-    file = call.names.get("file", "")
-    source: bytes | None
-    if "function" in call.names:
-        source = (await asyncio.to_thread(source_of_function, file, call.names["function"])).encode()
-    else:
-        source = await asyncio.to_thread(source_of, file)
+    source = await asyncio.to_thread(source_of_function, call.names.get("file", ""), call.names.get("function", ""))
     if not source:
         raise StatusError(404)
-    return Content(source)
+    return Content(source.encode())
 
 
 @cache

@@ -10,6 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import cache
+from html import escape
 from urllib.parse import quote, unquote
 
 from markdown_it import MarkdownIt
@@ -30,13 +31,16 @@ _MARKDOWN = MarkdownIt("commonmark", {"html": False}).enable("table")
 _documents = cache(documents)
 
 
-def manual_content(path: str, *, is_local: bool) -> Content:
-    """Return a page, a picture, a source file or the listing of a folder. `LANG/NAME` leads to that chapter."""
+def manual_content(path: str, *, is_local: bool, lang: str = "", is_raw: bool = False) -> Content:
+    """Return a page, a picture, a source file or the listing of a folder. `LANG/NAME` leads to that chapter.
+
+    `lang` applies if the path names no language. With `is_raw`, a source file is returned as it is, for saving.
+    """
     root = "../" * (path.count("/") + 1)
     folder, _slash, name = path.partition("/")
     if folder in LANGUAGES and (chapter := find_chapter(name, chapters(_documents(), folder))):
         return Content(b"", status=302, location=f"{root}manual/docs/{chapter.path}")
-    with speaking(next((part for part in path.split("/") if part in LANGUAGES), language())):
+    with speaking(next((part for part in (*path.split("/"), lang) if part in LANGUAGES), language())):
         if _has_answers(path) and not is_local:
             refusal = _("This page contains answers, so it opens only on the computer that runs Coreto.")
             return _page(f"# {refusal}", path, root)._replace(status=403)
@@ -51,7 +55,15 @@ def manual_content(path: str, *, is_local: bool) -> Content:
             return _page(speaker_notes(read_plan(path, content.decode()), {}), path, root)
         if suffix == ".md":
             return _page(without_tags(content.decode()), path, root)
-        return Content(content, PICTURE_TYPES.get(suffix, "text/plain"))
+        if is_raw or suffix in PICTURE_TYPES:
+            return Content(content, PICTURE_TYPES.get(suffix, "text/plain"))
+        return _source_page(content.decode(errors="replace"), path, root)
+
+
+def missing_page(url_path: str) -> Content:
+    """Return the page for an address that does not exist."""
+    heading = _("There is no page at this address.")
+    return _page(f"# {heading}", "", "../" * (url_path.count("/") - 1))._replace(status=404)
 
 
 def plan_page(plan: Plan, servers_by_card: Mapping[int, ServersByRole], lang: str) -> Content:
@@ -83,6 +95,17 @@ def _names_in(folder: str) -> list[str]:
     return [path.removeprefix(f"{folder}/") for path in paths if path.startswith(f"{folder}/")]
 
 
+def _source_page(source: str, path: str, root: str) -> Content:
+    name = posixpath.basename(path)
+    save_label = _("Save this file")
+    lines = "".join(f"<li>{escape(line)}\n</li>" for line in source.splitlines())
+    body = (
+        f'<h1>{escape(name)}</h1><p><code>{escape(path)}</code> · <a href="?raw" download="{escape(name)}">'
+        f'{save_label}</a></p><ol class="source" translate="no">{lines}</ol>'
+    )
+    return _document(name, body, root)
+
+
 def _page(text: str, path: str, root: str) -> Content:
     """`root` leads from the page to the top of the web interface, which a proxy may serve under any path."""
     tokens = _MARKDOWN.parse(text)
@@ -92,15 +115,18 @@ def _page(text: str, path: str, root: str) -> Content:
         # The page's security policy forbids `style`, which aligns a table's cells.
         if alignment := token.attrs.pop("style", ""):
             token.attrs["class"] = str(alignment).removeprefix("text-align:")
+    title = next((_plain(token) for token in tokens if token.type == "inline"), "")
+    return _document(title, _MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {}), root)
+
+
+def _document(title: str, body: str, root: str) -> Content:
     head = (
         f'<link rel="stylesheet" href="{root}files/manual.css"><link rel="icon" href="{root}files/icon.svg">'
         f'<script type="module" src="{root}files/manual.js"></script>'
     )
-    title = next((_plain(token) for token in tokens if token.type == "inline"), "")
-    index_title = _("Coreto manual")
-    index = f'<nav><a href="{root}manual/docs/{language()}/README.md">{index_title}</a></nav>'
-    body = _MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {})
-    return Content(f"{html_start(title, head)}{index}\n<main>\n{body}</main>\n".encode(), "text/html")
+    back_label, index_title = _("Go back"), _("Coreto manual")
+    links = f'<button>← {back_label}</button> <a href="{root}manual/docs/{language()}/README.md">{index_title}</a>'
+    return Content(f"{html_start(title, head)}<nav>{links}</nav>\n<main>\n{body}</main>\n".encode(), "text/html")
 
 
 def _plain(inline: Token) -> str:

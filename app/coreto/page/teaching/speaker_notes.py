@@ -40,6 +40,8 @@ SENTENCES = {
     QUESTION_MARK: N_("Then, with the result:"),
 }
 """What a command or a sandbox's move does, by its first word. The fields are the words after it."""
+_LITERAL_ON_CARD = re.compile(r"(?P<kept>`[^`]+`|<https?://\S+>)|[\\_&]|(?<=\w)\*(?=\w)")
+"""A character that is markup in Markdown, but text on a card. In code and in a web address, both show it as it is."""
 
 
 def speaker_notes(plan: Plan, servers_by_card: Mapping[int, ServersByRole]) -> str:
@@ -71,7 +73,7 @@ def speaker_notes(plan: Plan, servers_by_card: Mapping[int, ServersByRole]) -> s
         servers = {**servers, "down": servers.get("down") or [_("the servers that are down")]} if version > 1 else {}
         is_action = block.mark == "" and (is_on_card or block.text.lstrip().startswith(">"))
         if block.kind != "code":
-            text = _with_names(text, servers)
+            text = _with_card_markup(_with_names(text, servers))
         elif block.mark == "check" and version > 1:
             text = ""
         elif is_action or block.mark in ("sandbox", "script"):
@@ -85,6 +87,11 @@ def _with_names(text: str, servers: ServersByRole) -> str:
     return PLACEHOLDER.sub(
         lambda match: with_names(match[0], servers) if (match["role"] or "").lower() in servers else match[0], text
     )
+
+
+def _with_card_markup(text: str) -> str:
+    """Escape what a card shows literally, such as `__init__` or `a*b*c`, so that the plan shows the same."""
+    return _LITERAL_ON_CARD.sub(lambda match: match["kept"] or f"\\{match[0]}", text)
 
 
 def _in_words(block: Block, servers: ServersByRole) -> str:

@@ -82,7 +82,9 @@ class RequestFilter:
                 return _refusal(403, origin)
         try:
             response = await handler(request)
-        except StatusError as error:
+        except (StatusError, web.HTTPNotFound) as error:
+            if error.status == 404 and "text/html" in request.headers.get("Accept", ""):  # a person, not our script
+                return await asyncio.to_thread(_missing_page, request.path)
             return web.Response(status=error.status, headers=HEADERS)
         except web.HTTPException as error:
             error.headers.update(HEADERS)
@@ -134,6 +136,13 @@ class RequestFilter:
         parameters = {**request.query, **request.match_info}
         tab_name = request.headers.get(TAB_HEADER, "")
         return RouteCall(access_level, request.remote or "", parameters, body, tab_name, is_local(request.transport))
+
+
+def _missing_page(url_path: str) -> web.Response:
+    from coreto.page.teaching.manual_pages import missing_page  # markdown-it is slow to import
+
+    page = missing_page(url_path)
+    return web.Response(body=page.body, status=page.status, content_type=page.media_type, headers=HEADERS)
 
 
 def _compress(request: web.Request, response: web.Response, gzipped: bytes) -> None:

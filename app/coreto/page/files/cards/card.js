@@ -5,6 +5,7 @@ import { html, useEffect, useState } from "../base/view.js";
 import { CardInvitation } from "../chat/register.js";
 import { app, page } from "../frame/app.js";
 import { ballotTexts, letterOf } from "../texts/ballot.js";
+import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
@@ -17,6 +18,9 @@ import { presenter, send, showCard } from "./presenter.js";
 /** @typedef {import("./types.js").Presented} Presented */
 
 const UNREMARKED_VOTES_MAX = 3; // more votes from one address are pointed out
+
+/** The page that shows one of our source files. @param {string} file its path in the package */
+export const sourceAddress = (file) => `manual/app/coreto/${file}?lang=${language()}`;
 
 /** Shows or hides the parts of a lens that the card is not about. */
 export function DetailsButton() {
