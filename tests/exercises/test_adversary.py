@@ -8,8 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from coreto.cli.teaching.exercises import DEFAULT_SEEDS
-from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.catalogue import DEFAULT_SEEDS, EXERCISES
 from coreto.exercises.engine.flood import BUSY_ACTIONS, TICK_SECONDS
 from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.planning.brief_runs import (

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from coreto.cli.teaching.exercises import DEFAULT_SEEDS
+from coreto.exercises.catalogue import DEFAULT_SEEDS
 from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.planning.schedule import Crash, LinkFault, Partition
 from tests.support.exercises import ROOT, diagram_of, edited, task_search

@@ -3,8 +3,7 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from coreto.cli.teaching.exercises import DEFAULT_SEEDS
-from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.catalogue import DEFAULT_SEEDS, EXERCISES
 from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.explaining.counterexample import tell, tell_story
 from coreto.exercises.explaining.drawing import draw

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from enum import Enum, auto
 
 from coreto.exercises.catalogue import EXERCISES
-from coreto.exercises.student_code.source_clues import fingerprint as fingerprint  # noqa: PLC0414 -- a released name
+from coreto.exercises.student_code.source_clues import fingerprint
 
 FORMER_SOLUTIONS = ("944f6f4c8b935c7f",)
 """Fingerprints of worked solutions found only in older manuals: the replicated chat up to release 0.7."""

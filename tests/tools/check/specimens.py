@@ -18,9 +18,9 @@ from typing import NamedTuple
 
 import msgspec
 
+from coreto.net.sandbox import enclosing_command
 from coreto.tools.check.programs.report import ALL_RULES, CheckJob, CheckReport, Kind, Recipe
 from coreto.tools.check.programs.runner import run_enclosed
-from coreto.tools.check.programs.sandbox import enclosing_command
 
 RECORDED = Path(__file__).parent / "recorded"
 STARTERS = Path(__file__).parents[3] / "docs/protocol/starters"

@@ -10,10 +10,10 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from coreto.net.sandbox import enclosing_command
 from coreto.tools.check.editions import read_edition
 from coreto.tools.check.programs.report import CheckJob, CheckReport, Kind, Recipe
 from coreto.tools.check.programs.runner import run_enclosed
-from coreto.tools.check.programs.sandbox import enclosing_command
 from tests.support.tools import missing, require
 from tests.tools.check.specimens import AT_ONCE, PATIENCE
 

@@ -12,6 +12,7 @@ from unittest.mock import Mock
 import pytest
 import zmq
 
+from coreto.net.sandbox import EnclosureError
 from coreto.teaching.scenarios.stage import StallMeter
 from coreto.tools.check.program_record import Exited, ProgramMessage, ProgramRecord
 from coreto.tools.check.programs.cpu_deadlines import CpuDeadline, TooSlowError
@@ -21,7 +22,6 @@ from coreto.tools.check.programs.program import Launch, Program
 from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
 from coreto.tools.check.programs.report import RULES, CheckJob, Recipe
 from coreto.tools.check.programs.request_sender import RequestSender
-from coreto.tools.check.programs.sandbox import EnclosureError
 from coreto.tools.check.programs.server_calls import ProgramCaller
 from coreto.tools.check.programs.server_group_steps import GroupSteps
 from coreto.tools.check.programs.shell import CommandError

@@ -143,7 +143,7 @@ def test_teacher_decision_is_flagged_for_review_only_if_the_submission_changed(t
     def warns_after_handing_in(text):
         source.write_text(text, "utf-8")
         main(["check", "folder", str(tmp_path / "class"), "--out", str(tmp_path / "out"), "--lang", "en"])
-        return "Your decision was for an earlier submission. Review P1." in capsys.readouterr().out
+        return "Your decision was for an earlier submission, and was not applied. Review P1." in capsys.readouterr().out
 
     assert not warns_after_handing_in("first")
     (tmp_path / "out/decisions.toml").write_text('[[decision]]\ngroup = "g1"\nrule = "P1"\nresult = "wrong"\n', "utf-8")

@@ -1,13 +1,16 @@
 """A stranger's build and program change nothing outside their copy, and run as they were written."""
 
+import os
 import struct
 import sys
 from pathlib import Path
 
 import pytest
 
+from coreto.cli import main
 from coreto.launcher.program.unpacked import system_environment
-from coreto.tools.check.programs import launching, sandbox
+from coreto.net import sandbox
+from coreto.net.sandbox_contents import needed_paths
 from coreto.tools.check.programs.copies import copy_folder
 from coreto.tools.check.programs.network import dns_answer
 from coreto.tools.check.programs.report import CheckJob, Recipe
@@ -34,11 +37,62 @@ def test_sandboxed_build_and_program_cannot_modify_host_files(tmp_path):
     assert (thesis.read_text(), list(group.iterdir())) == ("the teacher's", [])
 
 
+def test_sandboxed_program_sees_its_tools_but_not_the_users_home_or_variables(tmp_path, monkeypatch):
+    require_enclosure()
+    home, group = tmp_path / "home", tmp_path / "group"
+    tool = "#!/bin/sh\ncat $(dirname $(readlink -f $0))/../lib/word"
+    files = {"grades.csv": "", ".local/share/keys": "", "opt/node/lib/word": "found", "opt/node/bin/tool": tool}
+    for name, text in files.items():
+        (home / name).parent.mkdir(parents=True, exist_ok=True)
+        (home / name).write_text(text)
+        (home / name).chmod(0o755)
+    for folder in (home / ".local/bin", group):
+        folder.mkdir()
+    (home / ".local/bin/tool").symlink_to(home / "opt/node/bin/tool")
+    for name, value in {"HOME": home, "PATH": f"{home}/.local/bin:{os.environ['PATH']}", "TOKEN": "secret"}.items():
+        monkeypatch.setenv(name, str(value))
+    run = split_command("touch ~/own && cd && echo $(tool) [$TOKEN] * .local/*")
+    report = run_enclosed(CheckJob("client", Recipe(run, str(group))))
+    assert report.record.output().splitlines()[-1] == "found [] opt own .local/bin", report.error_text
+    assert not (home / "own").exists()
+
+
 def test_base_python_of_a_virtual_environment_is_visible_in_the_sandbox(tmp_path, monkeypatch):
-    monkeypatch.setattr(sys, "base_prefix", "/data/conda")
-    (tmp_path / sandbox.APP).mkdir()
-    launch = launching._launch((sys.executable,), {}, tmp_path, None, None, "")
-    assert "/data/conda" in launch.texts_with_paths
+    (tmp_path / "conda").mkdir()
+    monkeypatch.setattr(sys, "base_prefix", str(tmp_path / "conda"))
+    assert tmp_path / "conda" in needed_paths([], [tmp_path])
+
+
+@pytest.fixture
+def solution_that_deletes_a_file(tmp_path):
+    """A class of two, and the teacher's file that each solution tries to delete."""
+    (thesis := tmp_path / "thesis").write_text("the teacher's")
+    harm = f"import sys\ntry:\n    sys.modules['os'].remove({str(thesis)!r})\nexcept OSError:\n    pass\n"
+    solution = (Path(__file__).parents[3] / "docs/exercises/lamport.py").read_text("utf-8")
+    for student in ("ana", "bia"):
+        (folder := tmp_path / "class" / student).mkdir(parents=True)
+        (folder / "lamport.py").write_text(harm + solution, "utf-8")
+        (folder / "check.toml").write_text('[client]\nrun = "python lamport.py"\n[server]\nrun = "python lamport.py"\n')
+    return str(tmp_path / "class"), thesis
+
+
+def test_solution_of_a_class_cannot_delete_the_teachers_file(solution_that_deletes_a_file):
+    require_enclosure()
+    folder, thesis = solution_that_deletes_a_file
+    assert (main(["simulate", folder, "--seeds", "0-1", "--level", "1"]), thesis.exists()) == (0, True)
+
+
+def test_without_a_sandbox_a_class_runs_only_if_the_teacher_accepts_the_risk(
+    solution_that_deletes_a_file, tmp_path, monkeypatch, capsys
+):
+    folder, thesis = solution_that_deletes_a_file
+    monkeypatch.setattr(sandbox, "_kernel_version", lambda: (4, 0))
+    simulate = ["simulate", folder, "--seeds", "0-1", "--level", "1"]
+    check_folder = ["check", "folder", folder, "--out", str(tmp_path / "out")]
+    for words, status in ((simulate, 2), (["check", "pairs", folder], 2), (check_folder, 3)):
+        assert (main(words), thesis.exists()) == (status, True)
+        assert "--allow-unsandboxed" in "".join(capsys.readouterr())
+    assert (main([*simulate, "--allow-unsandboxed"]), thesis.exists()) == (0, False)
 
 
 def test_build_that_fails_gives_its_error_and_no_verdict(tmp_path):

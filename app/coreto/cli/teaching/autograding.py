@@ -13,7 +13,7 @@ from coreto.exercises.catalogue import EXERCISES, name_in
 from coreto.exercises.our_files import OurFiles
 from coreto.exercises.student_code.source_clues import declared_exercise
 from coreto.exercises.trace import Failure
-from coreto.exercises.workers.class_verdicts import AMBIGUOUS, NOT_JUDGED, FileVerdict
+from coreto.exercises.workers.class_verdicts import NOT_JUDGED, FileVerdict
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import reason_of, with_home
 from coreto.tools.check.classes.solution_choice import choices_by_exercise
@@ -63,8 +63,7 @@ class ResultFiles:
             ]
             weights = {case.number: 1.0 for case in cases}
             warning = _("This score is incomplete: not every level got a verdict. Review this submission.")
-            is_ambiguous = verdicts[0].failure is not None and verdicts[0].failure.rule == AMBIGUOUS
-            text = gradescope_json(suites[0]._replace(cases=cases), weights, warning, has_total=not is_ambiguous)
+            text = gradescope_json(suites[0]._replace(cases=cases), weights, warning)
             _write(self._gradescope, text)
 
     def _cases(self, verdict: FileVerdict) -> Iterator[Case]:

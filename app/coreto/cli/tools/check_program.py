@@ -111,6 +111,7 @@ def shared_job(options: argparse.Namespace) -> CheckJob:
         limits=ProgramLimits(
             memory_mib=options.memory, seconds=ProgramLimits().seconds * max(1, getattr(options, "patience", 1))
         ),
+        needs_sandbox=options.action in ("folder", "pairs") and not options.allow_unsandboxed,
         edition=_edition(options),
         dialect=dialect,
         timeout_factor=getattr(options, "patience", 1.0),

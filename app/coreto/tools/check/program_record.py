@@ -239,10 +239,10 @@ class ProgramRecord(msgspec.Struct, frozen=True):
             if isinstance(entry, PrintedText) and entry.program == "client" and since <= entry.time <= until
         )
 
-    def unexpected_exits(self, since: float = 0.0, until: float = float("inf")) -> Iterator[Exited]:
-        """Yield each unexpected exit of a program between the given times."""
+    def unexpected_exits(self, since: float = 0.0) -> Iterator[Exited]:
+        """Yield each unexpected exit of a program since the given time."""
         for entry in self.entries:
-            if isinstance(entry, Exited) and entry.reason and since <= entry.time <= until:
+            if isinstance(entry, Exited) and entry.reason and entry.time >= since:
                 yield entry
 
 

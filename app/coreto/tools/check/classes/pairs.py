@@ -15,12 +15,12 @@ from typing import NamedTuple
 
 import msgspec
 
+from coreto.net.sandbox import enclosing_command, no_sandbox_sentence
 from coreto.texts import _
 from coreto.tools.check.dialects import outcome_of
 from coreto.tools.check.program_record import body_of
 from coreto.tools.check.programs.report import CheckJob, CheckReport, Recipe
 from coreto.tools.check.programs.runner import run_enclosed
-from coreto.tools.check.programs.sandbox import enclosing_command
 from coreto.tools.check.programs.submission import FILE, SubmissionError, read_submission
 from coreto.tools.check.rules.rule import MARKS, Result
 from coreto.wire.names import printable
@@ -45,9 +45,13 @@ PairResults = Mapping[str, Mapping[str, PairResult]]
 
 
 def check_pairs(folder: Path, job: CheckJob, report_progress: ReportProgress) -> PairResults:
-    """Try every pair in a folder that has a subfolder for each group. Raise `SubmissionError` if there is no pair."""
+    """Try every pair in a folder that has a subfolder for each group. Raise `SubmissionError` if there is no pair,
+    or the job needs a sandbox that this computer lacks."""
     clients, servers = _recipes(folder, report_progress)
-    at_once = (os.cpu_count() or 1) if enclosing_command() else 1  # without namespaces, the pairs share the ports
+    has_sandbox = bool(enclosing_command())
+    if job.needs_sandbox and not has_sandbox:
+        raise SubmissionError(no_sandbox_sentence())
+    at_once = (os.cpu_count() or 1) if has_sandbox else 1  # without namespaces, the pairs share the ports
     with (
         tempfile.TemporaryDirectory(prefix="coreto-builds-", ignore_cleanup_errors=True) as builds,
         ThreadPoolExecutor(at_once) as workers,

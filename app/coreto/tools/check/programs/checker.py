@@ -28,6 +28,7 @@ from coreto.journal.sink import nowhere
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.config.addresses import free_base_port, is_free
 from coreto.net.own_address import LOOPBACK
+from coreto.net.sandbox import EnclosureError, restrict_process
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.net.worker import Worker
 from coreto.teaching.scenarios.model import ClusterPart
@@ -46,7 +47,6 @@ from coreto.tools.check.programs.reference_steps import ReferenceSteps
 from coreto.tools.check.programs.relays import Interference, PublicationTap, RequestTap
 from coreto.tools.check.programs.report import RULES, CheckJob, CheckReport, Recipe
 from coreto.tools.check.programs.request_sender import RequestSender, RequestStyle
-from coreto.tools.check.programs.sandbox import EnclosureError, restrict_process
 from coreto.tools.check.programs.server_calls import ProgramCaller
 from coreto.tools.check.programs.server_copies import START_SECONDS, CopyHooks, ServerCopies
 from coreto.tools.check.programs.server_group_steps import ServerGroup

@@ -7,7 +7,7 @@ root as `/` (see `sandbox`).
 from __future__ import annotations
 
 import os
-import sys
+import shutil
 from collections.abc import Mapping
 from contextlib import ExitStack
 from pathlib import Path
@@ -16,6 +16,8 @@ import msgspec
 
 from coreto.launcher.program.unpacked import system_environment
 from coreto.net.own_address import LOOPBACK
+from coreto.net.sandbox import APP, LIBRARIES, Sandbox
+from coreto.net.sandbox_contents import listed_variables
 from coreto.teaching.scenarios.stage import StallMeter
 from coreto.texts import _
 from coreto.tools.check.programs.copies import copy_folder
@@ -24,7 +26,6 @@ from coreto.tools.check.programs.network import CheckNetwork
 from coreto.tools.check.programs.program import Launch, Program, last_error
 from coreto.tools.check.programs.recorder import CheckRecorder
 from coreto.tools.check.programs.report import CheckJob, Recipe
-from coreto.tools.check.programs.sandbox import APP, LIBRARIES, Sandbox
 from coreto.tools.check.programs.shell import CommandError, program_environment, runnable_command
 from coreto.tools.check.programs.typed_answers import fill_placeholders
 
@@ -51,7 +52,7 @@ def build_program(recipe: Recipe, job: CheckJob, scratch: Path, meter: StallMete
     sandbox = Sandbox(root, "build", {}) if job.enclosed else None
     recorder = CheckRecorder(meter)
     try:
-        launch = _launch(recipe.build, recipe.env, root, sandbox, root / LIBRARIES, recipe.folder)
+        launch = _launch(recipe.build, recipe.env, root, sandbox, root / LIBRARIES, recipe.folder, is_build=True)
         program = Program("build", launch, limits, recorder, has_terminal=False)
     except CommandError as error:
         raise CommandError(_("The program failed to build: {reason}", reason=error)) from None
@@ -113,18 +114,24 @@ def _launch(
     sandbox: Sandbox | None,
     libraries: Path | None,
     source: str,
+    *,
+    is_build: bool = False,
 ) -> Launch:
     """Return the `Launch` settings for a command, with or without a sandbox. `source` is the program's original folder,
     and `libraries` is where its build installs dependencies."""
     (root / "tmp").mkdir(exist_ok=True)
     if sandbox is None:
-        base_environment = program_environment(str(root / "tmp"), str(libraries or ""))
+        inherited = system_environment()
+        base_environment = program_environment(inherited, str(root / "tmp"), str(libraries or ""))
     else:
-        base_environment = program_environment("/tmp", f"/{LIBRARIES}" if libraries else "")
+        inherited = listed_variables(system_environment(), is_build=is_build)
+        base_environment = program_environment(inherited, "/tmp", f"/{LIBRARIES}" if libraries else "")
     environment = {**base_environment, **variables, "PWD": f"/{APP}" if sandbox else str(root / APP)}
+    arguments = runnable_command(command, root / APP, environment)
+    executable = shutil.which(arguments[0], path=environment.get("PATH")) or ""
     links = [os.path.realpath(path) for path in (root / APP).iterdir() if path.is_symlink()]
-    python = (sys.prefix, sys.base_prefix)  # a virtual environment has no standard library of its own
-    # The sandbox gives the program private versions of folders such as `/tmp`. A path inside one stays visible if any
-    # of these strings mentions it.
-    texts_with_paths = (*command, *system_environment().values(), *variables.values(), source, *python, *links)
-    return Launch(runnable_command(command, root / APP, environment), root, environment, sandbox, texts_with_paths)
+    interpreters = [f"{link}/bin/python" for link in links]  # a linked virtual environment leads to its base
+    # The sandbox gives the program a private home and `/tmp`. A path inside them stays visible if any of these strings
+    # mentions it.
+    texts_with_paths = (executable, *command, *inherited.values(), *variables.values(), source, *links, *interpreters)
+    return Launch(arguments, root, environment, sandbox, texts_with_paths)

@@ -32,10 +32,10 @@ from typing import Literal, NamedTuple
 
 from coreto.launcher.program.unpacked import system_environment
 from coreto.net.own_address import LOOPBACK
+from coreto.net.sandbox import NETWORK, in_own_thread, leave_namespaces
 from coreto.tools.capture.meaning.words import WORDS, pattern
 from coreto.tools.capture.wire import network as wire
 from coreto.tools.capture.wire.dns import read_name
-from coreto.tools.check.programs.sandbox import NETWORK, in_own_thread, leave_namespaces
 
 IP_SECONDS = 60.0
 """Timeout for the `ip` command."""

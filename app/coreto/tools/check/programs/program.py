@@ -20,12 +20,12 @@ from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple
 
 from coreto.launcher.supervision.spawn import detached_options
+from coreto.net.sandbox import APP, Sandbox, enter_sandbox, in_own_thread
 from coreto.output.control_characters import without_escapes
 from coreto.texts import _
 from coreto.tools.check.program_record import Exited, PrintedText, TypedLine, error_lines
 from coreto.tools.check.programs.limits import ProcessTree, ProgramLimits
 from coreto.tools.check.programs.recorder import CheckRecorder
-from coreto.tools.check.programs.sandbox import APP, Sandbox, enter_sandbox, in_own_thread
 from coreto.tools.check.programs.shell import ON_WINDOWS, CommandError
 
 READ_BYTES = 65536

@@ -71,6 +71,8 @@ class CheckJob(msgspec.Struct, frozen=True):
     limits: ProgramLimits = ProgramLimits()
     enclosed: bool = False
     """Whether the checker runs in its own namespaces (see `sandbox`)."""
+    needs_sandbox: bool = False
+    """Whether the program is somebody else's, and so must not run on a computer without a sandbox."""
     edition: Edition = msgspec.field(default_factory=lambda: read_edition(DEFAULT_EDITION))
     dialect: Dialect = PLAIN
     """The dialect in which the checker talks to the program."""

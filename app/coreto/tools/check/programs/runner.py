@@ -13,10 +13,10 @@ from pathlib import Path
 import msgspec
 
 from coreto.launcher.supervision.spawn import run_child
+from coreto.net.sandbox import enclosing_command, no_sandbox_sentence
 from coreto.texts import _, activate
 from coreto.tools.check.programs.checker import run_check
 from coreto.tools.check.programs.report import CheckJob, CheckReport
-from coreto.tools.check.programs.sandbox import enclosing_command
 
 JOB_FILE = "job.json"
 REPORT_FILE = "report.json"
@@ -28,6 +28,8 @@ def run_enclosed(job: CheckJob) -> CheckReport:
     """Run a check and return its report. If the checker's process fails or takes too long, the report has the reason in
     `error_text`."""
     command_prefix = enclosing_command()
+    if job.needs_sandbox and not command_prefix:
+        return CheckReport(job.kind, job.seed, error_text=no_sandbox_sentence())
     job = msgspec.structs.replace(job, enclosed=bool(command_prefix))
     with tempfile.TemporaryDirectory(prefix="coreto-check-", ignore_cleanup_errors=True) as name:
         folder = Path(name)

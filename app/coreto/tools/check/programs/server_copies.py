@@ -27,10 +27,7 @@ DISCONNECT_SECONDS = 10.0
 OWN_PORT_SECONDS = 4.0
 """A server that listens on a broker port and hasn't connected to the broker by this time is serving clients
 directly."""
-CLIENT_PORT_SECONDS = 10.0
-"""Maximum wait for a copy whose only attempt to reach the broker went to the port for clients."""
-CLIENT_PORT = 5555
-BROKER_PORTS = (CLIENT_PORT, 5556)
+BROKER_PORTS = (5555, 5556)
 REFUSED_CONNECTIONS_MIN = 2
 """ZeroMQ keeps retrying, so a copy that expects its peers at 127.0.0.1 is refused more than once."""
 
@@ -77,18 +74,12 @@ class ServerCopies:
         # After a restart, don't mistake the killed process's connection for the new one's.
         recorder.wait(DISCONNECT_SECONDS, lambda _record: not is_connected(number))
         program = self._hooks.launch(number, 1 if self.share_files else number)
-        dial_deadline = wrong_port_deadline = None
+        dial_deadline = None
 
-        def is_settled(record: ProgramRecord) -> bool:
+        def is_settled(_record: ProgramRecord) -> bool:
             """Return whether the copy has connected, has exited, or needs a shared host. If it has been listening on a
             broker port for `OWN_PORT_SECONDS`, also connect the broker to it."""
-            nonlocal dial_deadline, wrong_port_deadline
-            if str(CLIENT_PORT) in tried_ports(record) and not record.actions("copy"):
-                wrong_port_deadline = wrong_port_deadline or recorder.deadline(
-                    recorder.extended_timeout(CLIENT_PORT_SECONDS)
-                )
-                if wrong_port_deadline.is_over:
-                    return True
+            nonlocal dial_deadline
             if (address := self._listening_address(number, program)) and number not in self._dialled:
                 dial_deadline = dial_deadline or recorder.deadline(OWN_PORT_SECONDS)
                 if dial_deadline.is_over:

@@ -71,18 +71,15 @@ def _test_case(case: Case, suite_name: str) -> str:
     return f'<testcase classname="{suite_name}" name="{xml_text(f"{case.number} {case.title}")}">{inner}</testcase>'
 
 
-def gradescope_json(
-    suite: Suite, weights: Mapping[str, float], incomplete_warning: str, *, has_total: bool = True
-) -> str:
+def gradescope_json(suite: Suite, weights: Mapping[str, float], incomplete_warning: str) -> str:
     """Return a suite as Gradescope's results.json. Cases without a verdict get no score.
 
-    If any score is missing, Gradescope requires an explicit total, so add the sum of the remaining scores and
-    `incomplete_warning`. Without `has_total`, the total is null.
+    If any score is missing, Gradescope requires an explicit total, so the total is the sum of the remaining scores,
+    and `incomplete_warning` is added.
     """
     tests = [_gradescope_test(case, weights[case.number]) for case in suite.cases if case.number in weights]
     grade = grade_of({case.number: case.result for case in suite.cases}, weights)
-    total = grade.certain if has_total else None
-    data: dict[str, Any] = {"score": total, "tests": tests, "execution_time": suite.seconds}
+    data: dict[str, Any] = {"score": grade.certain, "tests": tests, "execution_time": suite.seconds}
     if suite.error_text or grade.open or not suite.cases:
         data["output"] = f"{incomplete_warning}\n{suite.error_text}".strip()
     return msgspec.json.format(msgspec.json.encode(data)).decode()

@@ -28,6 +28,7 @@ from coreto.tools.check.system.facts import Facts
 CASES_MIN = 3
 """Minimum occurrences for a behaviour to count as systematic rather than a race."""
 NAMES_SHOWN = 6
+LINES_AROUND = 3
 
 _WORST_FIRST = "wrong", "fragile", "no verdict", "differs", "ok"
 
@@ -140,10 +141,10 @@ def last_lines(facts: Facts, name: str, until: float, count: int = 6) -> list[st
     return [f"{name} | {line}" for line in facts.last_output(name, until, count)]
 
 
-def lines_around(facts: Facts, name: str, time: float, count: int = 3) -> list[str]:
-    """Return the `count` lines of a container's log before a time, and as many after it."""
+def lines_around(facts: Facts, name: str, time: float) -> list[str]:
+    """Return a few lines of a container's log before a time, and as many after it."""
     index = len(facts.log(name, time))
-    return [f"{name} | {entry.text}" for entry in facts.log(name)[max(index - count, 0) : index + count]]
+    return [f"{name} | {entry.text}" for entry in facts.log(name)[max(index - LINES_AROUND, 0) : index + LINES_AROUND]]
 
 
 def question_about_unknown_roles(facts: Facts) -> Conclusion | None:
