@@ -4,7 +4,7 @@ import stat
 
 import pytest
 
-from coreto.journal.new_file import check_picture, keep_beside, open_new, picture_path, write_new
+from coreto.journal.new_file import check_picture, keep_beside, open_new, picture_path, write_new, write_new_parts
 from tests.support.systems import needs_file_modes, not_on_windows
 
 JOURNAL = '{"journal":"coreto","version":1}\n'
@@ -86,5 +86,5 @@ def test_validating_an_svg_output_path_does_not_change_any_file(tmp_path):
 @needs_file_modes
 def test_private_file_is_readable_only_by_its_owner(tmp_path):
     for _ in range(2):
-        write_new(tmp_path / "a.txt", f"{JOURNAL}{_}", print, private=True)
+        write_new_parts(tmp_path / "a.txt", [f"{JOURNAL}{_}"], print, private=True)
     assert {stat.S_IMODE(file.stat().st_mode) for file in tmp_path.iterdir()} == {0o600}

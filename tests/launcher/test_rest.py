@@ -15,6 +15,7 @@ from coreto.net.worker import Worker
 from coreto.views.picture.event_selection import heartbeat_positions
 from tests.support.plain import PlainClient
 from tests.support.running import plan, running
+from tests.support.spinning import watch_pauses
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
@@ -43,9 +44,9 @@ def workers():
 
 
 def assert_at_rest(mine):
-    before, began = {worker: (worker.turns, worker.pauses) for worker in mine}, time.monotonic()
+    before, began = {worker: (worker.turns, watch_pauses(worker)) for worker in mine}, time.monotonic()
     time.sleep(WATCHED_SECONDS)
-    counts = {worker: (worker.turns - turns, worker.pauses - pauses) for worker, (turns, pauses) in before.items()}
+    counts = {worker: (worker.turns - turns, len(pauses)) for worker, (turns, pauses) in before.items()}
     seconds = time.monotonic() - began
     assert len(counts) >= 4
     for worker, (turns, pauses) in counts.items():

@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from coreto.net import seeded_delays
-from coreto.net.seeded_delays import SEED_VARIABLE, THREAD_START, draw_delay, use_seed
+from coreto.net.seeded_delays import SEED_VARIABLE, THREAD_START, draw_delay
 from coreto.net.threads import ThreadGroup
+from tests.support.delays import use_seed
 from tests.support.program import END_SECONDS, PYTHON, environment
 
 pytestmark = pytest.mark.processes

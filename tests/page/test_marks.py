@@ -9,8 +9,8 @@ import pytest
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import FaultChanged, PreVoteStarted, RoleChanged, Suspected
 from coreto.page.timeline.frames import frames_of_journal, with_own_times
-from coreto.simulator.lasting_faults import LastingFaults
 from coreto.simulator.script_text import role_text
+from tests.simulator.lasting_faults import LastingFaults
 from tests.support.javascript import JavaScriptFunction
 from tests.support.lenses import scripted
 

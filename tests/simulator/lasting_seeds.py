@@ -7,7 +7,7 @@ import sys
 from collections import Counter
 
 from coreto.simulator.checkers import ViolationError
-from coreto.simulator.lasting_faults import LastingFaults
+from tests.simulator.lasting_faults import LastingFaults
 
 
 def main(first, last):

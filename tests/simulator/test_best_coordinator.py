@@ -4,9 +4,9 @@ import pytest
 
 from coreto.core.server.proxy_outage import ProxyOutage
 from coreto.core.settings import Settings
-from coreto.simulator.best_coordinator import FAULT_KINDS, Fault, ObservedRun, check_choice
 from coreto.simulator.checkers import ViolationError
 from coreto.wire.services import TEACHER
+from tests.simulator.best_coordinator import FAULT_KINDS, Fault, ObservedRun, check_choice
 
 
 @pytest.mark.parametrize(
@@ -39,8 +39,8 @@ def test_simulator_detects_a_coordinator_much_slower_than_the_best_candidate():
 
 @pytest.mark.nightly("CI tests the comparison with the best coordinator")
 def test_simulator_detects_a_coordinator_slower_than_its_predecessor(monkeypatch):
-    monkeypatch.setattr("coreto.simulator.best_coordinator.ObservedRun.measure_wait", lambda _run: 0.4)
-    monkeypatch.setattr("coreto.simulator.best_coordinator._wait_under", lambda *_: 0.2)
+    monkeypatch.setattr("tests.simulator.best_coordinator.ObservedRun.measure_wait", lambda _run: 0.4)
+    monkeypatch.setattr("tests.simulator.best_coordinator._wait_under", lambda *_: 0.2)
     with pytest.raises(ViolationError, match=r"L7.* but 0.20 s with s3"):
         check_choice(0, 3, [Fault("disk", "s3")])
 

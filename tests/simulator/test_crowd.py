@@ -7,7 +7,7 @@ import pytest
 
 from coreto.core.server import read_queue, requests
 from coreto.simulator.checkers import ViolationError
-from coreto.simulator.crowd import Crowd
+from tests.simulator.crowd import Crowd
 
 LEVELS = ["session", "linear"]
 

@@ -14,13 +14,13 @@ from msgspec.structs import replace
 from coreto.core.effects import Persist, TruncateFrom
 from coreto.simulator.chat_model import ChatModel
 from coreto.simulator.checkers import ViolationError
-from coreto.simulator.lasting_faults import LastingFaults
 from coreto.simulator.run import Simulation
 from coreto.simulator.script import Run, parse
 from coreto.simulator.slow_links import SlowLinkCheck
 from coreto.wire.log import EPOCH_ZERO, POSITION_ZERO, Noop, make_batch
 from coreto.wire.peer import Promise
 from coreto.wire.publication import write_publication
+from tests.simulator.lasting_faults import LastingFaults
 from tests.simulator.profiles import QUIET
 from tests.support.machines import entry, epoch
 

@@ -4,9 +4,9 @@ import pytest
 
 from coreto.core.settings import Settings
 from coreto.simulator.checkers import ViolationError
-from coreto.simulator.lasting_faults import PROMPT_SECONDS, LastingFaults
 from coreto.simulator.random_cluster import SLOW_PARTS
 from coreto.wire.peer import Ping
+from tests.simulator.lasting_faults import PROMPT_SECONDS, LastingFaults
 from tests.support.variants import marked
 
 FURTHER = pytest.mark.nightly("a further seed or fault")

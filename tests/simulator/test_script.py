@@ -4,9 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from coreto.simulator.script import ScriptError, run_script
+from coreto.simulator.script import ScriptError
 from coreto.simulator.script_commands import COMMANDS
 from coreto.simulator.script_expectations import ExpectationError
+from tests.simulator.script_texts import run_script
 
 PAGE = Path(__file__).parents[2] / "docs/design/scripts.md"
 

@@ -13,9 +13,10 @@ import pytest
 from coreto.simulator.checkers import ViolationError
 from coreto.simulator.puzzles.reading import puzzles
 from coreto.simulator.removed_rules import RULES, without
-from coreto.simulator.script import SCRIPTS, run_script
+from coreto.simulator.script import SCRIPTS
 from coreto.simulator.script_expectations import ExpectationError
 from tests.simulator.mutants import FOUND_BY
+from tests.simulator.script_texts import run_script
 from tests.simulator.search.mutants import FIRST_SEEDS
 from tests.support.variants import marked
 

@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.core import take_over
-from coreto.simulator.take_over import Lab
+from tests.simulator.take_over import Lab
 from tests.support.variants import split_seeds
 
 

@@ -7,6 +7,13 @@ import pytest
 from coreto.net import seeded_delays
 
 
+def use_seed(seed):
+    """Use this seed here, and in the processes that are started from now on. An empty seed turns the delays off."""
+    os.environ[seeded_delays.SEED_VARIABLE] = seeded_delays._seed = seed
+    seeded_delays.is_on = bool(seed)
+    seeded_delays._generators = {}
+
+
 class SeededDelays:
     """A plugin of pytest, for `--delays SEED`."""
 
@@ -16,7 +23,7 @@ class SeededDelays:
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item):
         """Give each test its own delays, which do not depend on the tests before it."""
-        seeded_delays.use_seed(f"{self._seed} {item.nodeid}")
+        use_seed(f"{self._seed} {item.nodeid}")
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item):

@@ -47,12 +47,12 @@ def open_new(path: Path, first_bytes: bytes, notify: Notify, *, private: bool = 
     return path.open("wb")
 
 
-def write_new(path: Path, text: str, notify: Notify, *, private: bool = False) -> None:
+def write_new(path: Path, text: str, notify: Notify) -> None:
     """Write a file as `open_new` does, unless the file already has this content."""
     content = text.encode()
     if path.is_file() and path.stat().st_size == len(content) and path.read_bytes() == content:
         return
-    with open_new(path, content, notify, private=private) as file:
+    with open_new(path, content, notify) as file:
         file.write(content)
 
 

@@ -43,14 +43,6 @@ _generators: dict[tuple[str, Place], random.Random | None] = {}
 """By the name of a thread and a place: the source of its delays, or None if the thread is fast there."""
 
 
-def use_seed(seed: str) -> None:
-    """Use this seed here, and in the processes that are started from now on. An empty seed turns the delays off."""
-    global _seed, is_on, _generators
-    os.environ[SEED_VARIABLE] = _seed = seed
-    is_on = bool(seed)
-    _generators = {}
-
-
 def delay(place: Place) -> None:
     """Sleep if the seed says so."""
     if seconds := draw_delay(threading.current_thread().name, place):

@@ -98,8 +98,6 @@ class Worker:
         self._spin_guard = SpinGuard()
         self.turns = 0
         """How often the thread has woken up."""
-        self.pauses = 0
-        """How often the thread had to pause, because its turns achieved nothing (see `SpinGuard`)."""
         self._owned_sockets: list[Socket] = []
         self._links: list[Link] = []
         self._follow_names_at = math.inf
@@ -443,7 +441,6 @@ class Worker:
         # If the latest turns had work due but did none, sleep briefly instead of using a whole core.
         # `RECEIVED.messages` counts the messages read, which shows progress.
         if pause := self._spin_guard.pause(now, deadline, RECEIVED.messages, had_input=had_input):
-            self.pauses += 1
             self.turn_taker.end()
             self._stopping.wait(pause)
         return self._selector.wait(max(deadline - now - pause, 0.0))

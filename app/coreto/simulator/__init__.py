@@ -7,6 +7,4 @@ There are three kinds of run:
 - Random runs (`coreto simulate`): a seed determines the `faults` and the `workload`. Start with `run`.
 - Protocol scripts (`coreto play`): commands control each delivery and each crash. Start with `script`.
 - `puzzles`: a player is in control, with one protocol rule disabled (`removed_rules`).
-
-`take_over` is a small, separate simulation of how a lab replaces its first machine.
 """

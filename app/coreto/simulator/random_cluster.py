@@ -140,11 +140,6 @@ class SeededCluster(Cluster):
         else:
             self._link_delays.pop(name, None)
 
-    def stall_disk(self, name: str, seconds: float, chance: float) -> None:
-        """Add `seconds` to a random share of a server's writes."""
-        self.servers[name].sync_seconds = seconds
-        self.servers[name].stall_chance = chance
-
     def reaches_proxy(self, name: str) -> bool:
         return self.has_proxy and name not in self.without_proxy
 

@@ -81,19 +81,6 @@ def parse(text: str) -> list[Item]:
     return items
 
 
-def render(items_with_output: list[tuple[Item, list[str]]]) -> str:
-    """Return the text of a script from its items and their output."""
-    lines: list[str] = []
-    for position, (item, output) in enumerate(items_with_output):
-        lines.extend(item.lines)
-        if output:
-            next_item = items_with_output[position + 1][0] if position + 1 < len(items_with_output) else None
-            lines.extend([SEPARATOR, *output])
-            if next_item is not None and next_item.lines != [""]:
-                lines.append("")
-    return "\n".join(lines).rstrip("\n") + "\n"
-
-
 def _end_of_output(lines: list[str], position: int) -> int:
     """Return the position of the empty line after the output."""
     while position < len(lines) and lines[position].strip():
@@ -129,16 +116,6 @@ def _check_repeat(command: Command) -> None:
         raise ScriptError(command.line, Line(N_("repeat NUMBER, from 1 to {most}"), (("most", REPEAT_MAX),)))
 
 
-def run_script(text: str) -> str:
-    """Run a script and return its text with the new output.
-
-    Raise `ScriptError` for a syntax error. If a check fails, raise `ExpectationError` or `ViolationError`, with the
-    line number in a note.
-    """
-    run = Run()
-    return render([(item, run.written(item.command) if item.command else []) for item in parse(text)])
-
-
 class Run:
     """The state of a running script."""
 
@@ -146,11 +123,6 @@ class Run:
         """`sink` receives the journal."""
         self._sink = sink
         self.stage: Stage | None = None
-
-    def written(self, command: Command) -> list[str]:
-        """Run one command and return its output as lines of a script."""
-        output = self.execute(command)
-        return [line.written if count == 1 else f"{line.written} (x{count})" for line, count in output]
 
     def execute(self, command: Command) -> list[tuple[Line, int]]:
         """Run one command and return its output. Identical lines are returned once, with their count.

@@ -20,6 +20,7 @@ from coreto.net.role_commands import PutFaults, decode_command, encode_command
 from coreto.net.sockets import connected_socket
 from coreto.net.worker import RESUME
 from tests.support.sockets import free_address
+from tests.support.spinning import watch_pauses
 from tests.support.waiting import wait_until
 
 NAME = "away"
@@ -112,11 +113,12 @@ def test_event_reporter_thread_sleeps_until_there_are_new_events(join, listen, m
     server.record(announced(1))
     wait_until(lambda: heard.events, "the first event")
     monkeypatch.setattr("coreto.launcher.lab.reporting.REPEAT_SECONDS", 3600)
+    pauses = watch_pauses(server)
     time.sleep(1.1)
     turns = server.turns
     time.sleep(0.3)
     assert server.turns <= turns + 2
-    assert server.pauses == 0
+    assert pauses == []
     server.record(announced(2))
     wait_until(lambda: len(heard.events) == 2, "the second event")
 

@@ -103,7 +103,7 @@ def test_path_to_a_missing_field_is_refused(body, path):
 )
 def test_protobuf_oneof_gives_the_message_kind_only_if_a_schema_is_available(proto, fields, member, kind):
     payload = read_payload(protobuf(fields), decoder(proto))
-    assert (payload.member, payload.kind) == (member, kind)
+    assert (payload.codec.member(payload.value), payload.kind) == (member, kind)
 
 
 class Trap:

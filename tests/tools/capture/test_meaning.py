@@ -66,7 +66,7 @@ def test_manual_corrections_override_the_inferred_request_kind_and_text_field():
 
 
 def test_traffic_sample_is_capped_for_each_kind_of_message():
-    shorter, longer = (tapped(chat(times * reading.OF_A_KIND_MAX)).meaning.sampled for times in (2, 5))
+    shorter, longer = (len(tapped(chat(times * reading.OF_A_KIND_MAX)).meaning._sample) for times in (2, 5))
     assert shorter == longer > 0
 
 

@@ -79,11 +79,6 @@ class Payload:
         """Its values as `meaning.content` lists them, once they have been asked for."""
         self._numbers: dict[str, int] | None = None
 
-    @property
-    def member(self) -> str:
-        """The key of the Protobuf `oneof` member that is set, or an empty string. A key that is a number is a guess."""
-        return self.codec.member(self.value) if self.codec else ""
-
     def number(self, key: str) -> int | None:
         """Return `numbers.get(key)`, without listing all fields if it is in one of the usual places."""
         fields = self.value

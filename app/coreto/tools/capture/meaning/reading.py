@@ -146,10 +146,6 @@ class Meaning:
         if count < NEW_KIND_MAX or len(self._sample) > GROWTH_FACTOR * self._inferred_from:
             self.is_stale = True
 
-    @property
-    def sampled(self) -> int:
-        return len(self._sample)
-
     def note_roles(self) -> None:
         """Take note that the roles of the hosts have been inferred again."""
         roles = [(host.role, host.name, host.alias) for host in self._hosts.all]

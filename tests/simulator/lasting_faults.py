@@ -39,6 +39,12 @@ LOAD_SECONDS, LOAD_IN_FLIGHT, LOAD_REQUEST_SECONDS = 9.0, 400, 0.0008
 WRITE_PAUSE = 0.25
 
 
+def stall_disk(server, seconds):
+    """Add `seconds` to a random share of a server's writes."""
+    server.sync_seconds = seconds
+    server.stall_chance = STALL_CHANCE
+
+
 class LastingFaults:
     """Injects a persistent fault into a healthy cluster with a fast network and one client. A failed check raises
     `ViolationError`."""
@@ -182,7 +188,7 @@ class LastingFaults:
         seconds = self._random.uniform(SLOW_LOW, EQUAL_HIGH)
         for name in self.cluster.servers:
             if part == "disk":
-                self.cluster.stall_disk(name, seconds, STALL_CHANCE)
+                stall_disk(self.cluster.servers[name], seconds)
             else:
                 self.cluster.link_jitter[name] = SMALL_DIFFERENCE
                 self.cluster.link_loss[name] = EQUAL_LOSS

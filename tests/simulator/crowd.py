@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from coreto.simulator.clients import Operation, PlainClient
-from coreto.simulator.lasting_faults import LastingFaults
+from tests.simulator.lasting_faults import LastingFaults
 
 STUDENTS = 100
 UNREAD = 300

@@ -17,9 +17,9 @@ from coreto.core.consensus.fitness import Margin
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.simulator.checkers import ViolationError
 from coreto.simulator.cluster import BROKER
-from coreto.simulator.lasting_faults import REACTION_SECONDS, STALL_CHANCE, LastingFaults
 from coreto.simulator.random_cluster import SLOW_PARTS
 from coreto.wire.envelope import read_reply
+from tests.simulator.lasting_faults import REACTION_SECONDS, LastingFaults, stall_disk
 
 FAULT_KINDS = (*SLOW_PARTS, "stalls", "jitter", "loss", "proxy", "broker", "kill")
 DELAY_LOW, DELAY_HIGH = 0.4, 0.7
@@ -63,7 +63,7 @@ class ObservedRun(LastingFaults):
         cluster = self.cluster
         match kind:
             case "stalls":
-                cluster.stall_disk(name, 1.5 * self._delay, STALL_CHANCE)
+                stall_disk(cluster.servers[name], 1.5 * self._delay)
             case "jitter":
                 cluster.link_jitter[name] = self._delay
             case "loss":
