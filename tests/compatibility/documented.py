@@ -1,8 +1,8 @@
-"""Lists everything that programs of users can rely on, one name on each line.
+"""Lists what Coreto offers to users' programs, and which of it the user docs show.
 
-At a release, `python -m tests.compatibility.surface > tests/compatibility/files/surface-COMMIT.txt` records the list.
-Later versions may only add to it, so a file may leave out the lines of the earlier ones. The reports of `coreto check`
-are in `test_check_reports`.
+At a release, `python -m tests.compatibility.documented` adds what the docs show to `files/documented.txt`. Each line
+there is a subject, such as `flag coreto up`, with its names. Delete a name only with an upgrade step in the changelog.
+The reports of `coreto check` are in `test_check_reports`.
 """
 
 import argparse
@@ -10,24 +10,26 @@ import contextlib
 import importlib
 import inspect
 import json
+import re
 import shutil
 import tempfile
+from collections import defaultdict
 from pathlib import Path
 
 import msgspec
 
+import coreto
 from coreto.cli.parser import build
 from tests.support.archives import AS_DATA
 from tests.support.pages import shown_cluster
 from tests.support.program import run
 
 MODULES = ("coreto", "coreto.client")
-DRAWING = ("coreto.lab.picture.draw", ("draw_svg", "draw_text", "plot_svg", "plot_text"))
+DRAWING = ("coreto.views.picture.draw", ("draw_svg", "draw_text", "plot_svg", "plot_text"))
 TYPES = {
     "scenario": "coreto.teaching.scenarios.model:Scenario",
     "dialect": "coreto.wire.dialect:Dialect",
     "check.toml": "coreto.tools.check.programs.submission:Submission",
-    "journal": "coreto.journal.events:AnyEvent",
 }
 LISTS = ("scenario list", "play --all", "dialects", "guide --lang en", "guide --lang pt")
 """Commands whose rows have names that people type."""
@@ -39,7 +41,9 @@ LINES = (
 BY_PORT = ("admin list", "members", "promote s9", "bot --rate 20 --messages 1")
 BY_FOLDER = ("status", "wait --coordinator")
 ALONE = ("check list", "scenario list", "play", "guide first-chat", "dialects", "simulate --seeds 0", "up --nonsense")
+ROOT = Path(__file__).parents[2]
 FILES = Path(__file__).with_name("files")
+PROMISED = FILES / "documented.txt"
 IN_TURN = (
     "learn", "guide", "play --all", "check list C6", "check list C99", "dialects wide", "dialects nonsense",
     "tap run.pcap.gz", "tap missing.pcap", "diagram run.pcap.gz", "diagram missing.jsonl",
@@ -52,56 +56,59 @@ IN_TURN = (
 )  # fmt: skip
 """Commands that run one after the other in a folder with files of 4b4d2ac1."""
 BENCH = "bench publish --servers 1 --runs 1 --seconds 2 --warmup 0.1 --clients 1 --window 1 --csv"
-JOURNAL = Path(__file__).parents[2] / "docs/pictures/kill-3.jsonl"
+JOURNAL = ROOT / "docs/pictures/kill-3.jsonl"
 COUNTERS = ("answers", "faults")
 """Keys whose own keys depend on the run."""
 
 
 def declared():
-    """Yield the names that the code declares."""
+    """Yield the subjects and names that the code declares."""
     from coreto.cli import statuses
-    from coreto.client import errors
     from coreto.prompt.commands import BY_NAME
 
     yield from flags(build()[0], "coreto")
-    yield from (f"prompt /{name}" for name in BY_NAME)
-    yield from (f"status {name} {value}" for name, value in vars(statuses).items() if type(value) is int)
-    yield from (f"status {name} {error.status}" for name, error in vars(errors).items() if hasattr(error, "status"))
+    yield from (("prompt", f"/{name}") for name in BY_NAME)
+    yield from (("status of any command", str(value)) for value in vars(statuses).values() if type(value) is int)
+    for name in coreto.__all__:
+        if isinstance(status := getattr(getattr(coreto, name), "status", None), int):
+            yield f"status {name}", str(status)
     for module in MODULES:
         yield from api(module, importlib.import_module(module).__all__)
     yield from api(*DRAWING)
     for label, name in TYPES.items():
         module, _, attribute = name.partition(":")
-        yield from keys_of(msgspec.inspect.type_info(getattr(importlib.import_module(module), attribute)), f"{label} ")
+        kind = msgspec.inspect.type_info(getattr(importlib.import_module(module), attribute))
+        yield from ((f"key {label}", key) for key in keys_of(kind, ""))
     for command in LISTS:
         (rows,) = (value for value in documents(*command.split())[0].values() if isinstance(value, list))
-        yield from (f"name {command}: {row['name']}" for row in rows)
+        yield from ((f"name {command}", row["name"]) for row in rows)
 
 
 def flags(parser, path):
-    yield f"command {path}"
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             for name, inner in action.choices.items():
+                yield f"command {path}", name
                 yield from flags(inner, f"{path} {name}")
         elif action.help != argparse.SUPPRESS:
-            yield from (f"setting {name[2:]}" for name in action.option_strings if name.startswith("--"))
-        for name in action.option_strings:
-            yield f"flag {path} {name}"
-        if not isinstance(action, argparse._SubParsersAction):
-            yield from (f"choice {path} {action.dest}={choice}" for choice in action.choices or ())
+            yield from (("setting", name[2:]) for name in action.option_strings if name.startswith("--"))
+            yield from ((f"flag {path}", name) for name in action.option_strings)
+            yield from ((f"choice {path}", str(choice)) for choice in action.choices or ())
 
 
 def api(module, names):
+    """A parameter that may be given by position has that position in front, as in `1:user`."""
     for name in names:
+        yield f"python {module}", name
         thing = getattr(importlib.import_module(module), name)
-        members = [(key, value) for key, value in inspect.getmembers(thing) if not key.startswith("_")]
-        for label, member in [("", thing), *((f".{key}", value) for key, value in members if inspect.isclass(thing))]:
-            yield f"python {module}.{name}{label}"
+        members = inspect.getmembers(thing) if inspect.isclass(thing) else ()
+        public = {key: value for key, value in members if not key.startswith("_")}
+        yield from ((f"python {name}", key) for key in public)
+        for label, member in {name: thing, **{f"{name}.{key}": value for key, value in public.items()}}.items():
             function = member.__init__ if inspect.isclass(member) else member
             for place, parameter in enumerate(parameters(function)):
                 where = "" if parameter.kind is parameter.KEYWORD_ONLY else f"{place}:"
-                yield f"python {module}.{name}{label}({where}{parameter.name})"
+                yield f"python {label}()", where + parameter.name
 
 
 def parameters(function):
@@ -126,14 +133,12 @@ def observed():
         port, folder = ("--base-port", cluster.broker.rpartition(":")[2]), ("--data", cluster.folder)
         documents("wait", "--coordinator", *folder)
         for line in LINES:
-            yield from paths(documents("exec", "--user", "ana", *folder, line)[-1], f"json {line}: ")
-        # The releases recorded the keys of a search that is refused, as one under a reserved name is.
-        yield from paths(documents("exec", "--user", "servers", *folder, "/search oi")[-1], "json /search oi: ")
+            yield from json_keys(line, documents("exec", "--user", "ana", *folder, line)[-1])
         for commands, where in ((BY_PORT, port), (BY_FOLDER, folder), (ALONE, ())):
             for command in commands:
-                yield from paths(documents(*command.split(), *where)[-1], f"json {command}: ")
+                yield from json_keys(command, documents(*command.split(), *where)[-1])
     for command in ("diagram", "plot"):
-        yield from paths(documents(command, JOURNAL)[-1], f"json {command}: ")
+        yield from json_keys(command, documents(command, JOURNAL)[-1])
 
 
 def on_files():
@@ -144,15 +149,19 @@ def on_files():
         shutil.copy(FILES / "scenario.toml", "scenario.toml")
         for number, command in enumerate(IN_TURN):
             finished = run(*command.split(), "--json")
-            label = f"files {command}{' again' * (command in IN_TURN[:number])}: "
-            yield f"{label}exit status {finished.returncode}"
-            yield from paths(json.loads(finished.stdout.splitlines()[-1]), label)
+            label = command + " again" * (command in IN_TURN[:number])
+            yield f"status {label}", str(finished.returncode)
+            yield from json_keys(label, json.loads(finished.stdout.splitlines()[-1]))
     heads = run(*BENCH.split()).stdout.splitlines()[0].split(",")
-    yield from (f"files bench --csv: column {place} {head}" for place, head in enumerate(heads, 1))
+    yield from (("column bench --csv", f"{place}:{head}") for place, head in enumerate(heads, 1))
 
 
 def documents(*arguments):
     return [json.loads(line) for line in run(*arguments, "--json").stdout.splitlines()]
+
+
+def json_keys(command, document):
+    return ((f"json {command}", path) for path in paths(document, ""))
 
 
 def paths(value, path):
@@ -166,5 +175,34 @@ def paths(value, path):
             yield from paths(inner, path)
 
 
+def offered():
+    """Return each subject and name that Coreto offers today."""
+    return {*declared(), *observed(), *on_files()}
+
+
+def promised():
+    """Return each subject and name that the docs of a release have shown."""
+    rows = (line.partition(": ") for line in PROMISED.read_text("utf-8").splitlines())
+    return {(subject, name) for subject, _colon, names in rows for name in names.split()}
+
+
+def shown_in_docs(items):
+    """Yield the items whose words are in the user docs. The docs promise every exit status and CSV column."""
+    pages = [ROOT / "README.md", *(ROOT / "docs/en").rglob("*.md")]
+    words = set(re.findall(r"\w+(?:-\w+)*", " ".join(page.read_text("utf-8") for page in pages)))
+    for subject, name in items:
+        needed = re.findall(r"[^\W\d]\w*(?:-\w+)*", f"{subject} {name}" if subject.startswith("python") else name)
+        if subject.startswith(("status", "column")) or words.issuperset(needed):
+            yield subject, name
+
+
+def record():
+    names_by_subject = defaultdict(list)
+    for subject, name in sorted({*promised(), *shown_in_docs(offered())}):
+        names_by_subject[subject].append(name)
+    lines = [f"{subject}: {' '.join(names)}\n" for subject, names in names_by_subject.items()]
+    PROMISED.write_text("".join(lines), "utf-8")
+
+
 if __name__ == "__main__":
-    print("\n".join(sorted({*declared(), *observed(), *on_files()})))
+    record()
