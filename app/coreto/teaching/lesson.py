@@ -121,6 +121,8 @@ class Plan(NamedTuple):
     notes: list[tuple[int, str]]
     """Everything that the class does not see, except headings and comments."""
     warnings: tuple[tuple[int, str], ...] = ()
-    """Lines that the author should look at, each with advice, such as a dead link to our code."""
+    """Lines that may not do what the author meant, each with advice."""
     lines: tuple[str, ...] = ()
     """The file without its comments, from which the speaker notes are made."""
+    dead_links: tuple[tuple[int, str], ...] = ()
+    """Lines that link to code that is missing, each with a sentence that names the link."""

@@ -149,8 +149,9 @@ def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: 
         actions=[(number, line.removeprefix("> ")) for number, line in code_lines(on_cards, "")],
         facts=[(number, read_fact(number, line, version)) for number, line in check_lines],
         notes=notes + unclosed,
-        warnings=(*_warnings(blocks, on_cards, version), *_actions_that_never_run(on_cards), *_dead_links(terms, code)),
+        warnings=(*_warnings(blocks, on_cards, version), *_actions_that_never_run(on_cards)),
         lines=tuple(lines),
+        dead_links=tuple(_dead_links(terms, code)),
     )
 
 

@@ -129,7 +129,8 @@ def _read_file(options: argparse.Namespace, step_names: list[str]) -> int:
         raise CommandError(str(error), USAGE) from None
     _check_against_cluster(plan, cluster_folder(options.data))
     if options.json:
-        show_data({**msgspec.to_builtins(plan.lesson), "notes": plan.notes, "warnings": plan.warnings})
+        remarks = {"notes": plan.notes, "warnings": plan.warnings, "dead_links": plan.dead_links}
+        show_data(msgspec.to_builtins(plan.lesson) | remarks)
     else:
         show_lines(_understood(plan))
         fine = _("The lesson has no errors. To teach it, add the file in the web interface, under Learn.")
