@@ -29,8 +29,8 @@ class ServerList(msgspec.Struct, frozen=True, omit_defaults=True):
     locations: dict[str, str] = {}
     """Where the server that sends this list uses the `broker`, the `reference` and the proxy (`proxy` for subscribers,
     `publish` for publishers), as addresses for clients. Roles in the server's own process are left out."""
-    has_launcher: bool = True
-    """Whether the cluster may have a `coreto up`."""
+    has_launcher: bool | None = None
+    """Whether the cluster may have a `coreto up`. None from the reference, which does not know."""
     sender: str = ""
     """The replica id of the server that sends this list."""
 
@@ -43,7 +43,7 @@ def write_server_list(
     roles: dict[str, str] | None = None,
     locations: dict[str, str] | None = None,
     *,
-    has_launcher: bool = True,
+    has_launcher: bool | None = None,
     sender: str = "",
 ) -> dict[str, object]:
     """Return the field to add to a reply."""
