@@ -115,7 +115,7 @@ def test_rate_limit_refusal_is_not_mistaken_for_a_wrong_name_code():
 
 @pytest.mark.parametrize(
     ("rule", "key", "is_set"),
-    [("clock_far", "key", True), ("class_closed", "key", True), ("clock_far", None, False), ("other", "key", False)],
+    [("clock_needs_key", "key", True), ("clock_needs_key", None, False), ("other", "key", False)],
 )
 def test_setting_a_clock_is_retried_with_the_teacher_key_if_required(monkeypatch, rule, key, is_set):
     def ask_direct(*_arguments, time, key=None, **_options):

@@ -229,9 +229,9 @@ def test_publishing_without_the_join_code_is_refused(lesson):
 
 
 @WITH_A_KEY
-def test_large_change_of_a_server_clock_requires_the_join_code(lesson):
+def test_any_change_of_a_server_clock_requires_the_join_code(lesson):
     server, key = lesson.cluster.servers[0], own_key(Path(lesson.cluster.ready["data"]))
-    assert lesson.student(ANAS, server.address).ask("clock", adjust=3600.0)["rule"] == "clock_far"
+    assert lesson.student(ANAS, server.address).ask("clock", adjust=1.0)["rule"] == "clock_needs_key"
     for seconds in (3600.0, -3600.0):
         ask_direct(lesson.context, server.address, "clock", key=key, adjust=seconds)
 

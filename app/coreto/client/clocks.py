@@ -43,15 +43,14 @@ def set_clock_of(
 ) -> tuple[ListedServer, float]:
     """Set the clock of a server, given by name or rank. Return the server and its new time.
 
-    The request goes first to the server's port for clients. In a cluster with a key, that port refuses a time far from
-    the true one, and any time from a sender that the teacher has silenced (muted, or by closing the class). If we have
-    the `key`, we then repeat the request at the port for peers, which accepts it.
+    The request goes first to the server's port for clients. In a cluster with a key, that port accepts it only
+    from the teacher. If we have the `key`, we then repeat the request at the port for peers.
     """
     server = find(servers, name_or_rank)
     try:
         answer = ask_direct(context, server.address, "clock", timestamp=timestamp, time=unix_time)
     except RefusedError as error:
-        if error.rule not in ("clock_far", "class_closed", "muted") or key is None:
+        if error.rule != "clock_needs_key" or key is None:
             raise
         answer = ask_direct(context, server.address, "clock", timestamp=timestamp, key=key, time=unix_time)
     new_time = answer.number("time")

@@ -79,10 +79,6 @@ class ApplicationClock:
         self._offset += jump
         return jump
 
-    def distance_from_wall(self, now: float, time: float) -> float:
-        """Return the difference in seconds between `time` and the wall clock at `now`."""
-        return abs(time - self._wall_offset - now)
-
     # Changes on request.
 
     def set(self, now: float, time: float) -> None:

@@ -4,7 +4,7 @@ Clients do that while the broker is down (docs/design/replication.md §7). A cli
 `overloaded`, after a delay that keeps it from retrying at once.
 
 A cluster that is open to the network has a key, and one on loopback has none. So there are three kinds of senders. A
-*trusted* sender may change the voters as if it were the teacher, and may set a clock far from the true time:
+*trusted* sender may change the voters as if it were the teacher, and may set the clock:
 
 | sender | trusted | rate limit |
 |---|---|---|

@@ -152,8 +152,8 @@ SENTENCES = {
     "topic_removed": N_("{user} removed the topic of {channel}."),
     "search_where": N_("The value of 'places' is not valid: send a list of at most {limit} names, or no list."),
     "search_what": N_("The request has no words to search for: send them under 'text'."),
-    "clock_far": N_(
-        "Without the cluster key, a clock can be set only to within {limit} s of the true time: set it at the "
+    "clock_needs_key": N_(
+        "A clock can be set only with the cluster key: set it at the "
         "teacher's prompt, or give the admin command the code that `coreto key` prints on the broker's machine."
     ),
     "not_coordinator": N_(

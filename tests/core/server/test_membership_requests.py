@@ -174,22 +174,21 @@ def test_status_of_an_isolated_server_says_that_it_has_no_quorum():
 # The clock.
 
 
-def set_clock(server, *, trusted, **data):
+def set_clock(server, *, trusted, source="10.0.0.7", **data):
     """Set the clock at the server's own port; return the answer, and the change of the clock."""
     now = server.time.now
     before = server.node.clock.read(now)
-    server.node.on_request(ROUTE, request("clock", **data), now, trusted=trusted)
+    server.node.on_request(ROUTE, request("clock", **data), now, trusted=trusted, source=source)
     server.end_turn()
     return take_replies(server)[-1], round(server.node.clock.read(now) - before)
 
 
-def test_sender_without_the_cluster_key_can_set_a_clock_only_near_the_true_time(lead):
+def test_without_the_cluster_key_only_the_teacher_can_set_a_clock(lead):
     """Messages get the time of their coordinator's clock."""
-    assert set_clock(lead, trusted=False, adjust=50.0)[1] == 50
-    answer, moved = set_clock(lead, trusted=False, adjust=50.0)
-    assert (answer["code"], answer["rule"], moved) == ("bad_request", "clock_far", 0)
-    answer, moved = set_clock(lead, trusted=False, time=0.0)
-    assert (answer["rule"], moved) == ("clock_far", 0)
+    for change in ({"adjust": 1.0}, {"time": 0.0}):
+        answer, moved = set_clock(lead, trusted=False, **change)
+        assert (answer["code"], answer["rule"], moved) == ("refused", "clock_needs_key", 0)
+    assert set_clock(lead, trusted=False, source=TEACHER, adjust=500.0)[1] == 500
 
 
 def test_sender_with_the_cluster_key_can_set_a_clock_to_any_time(lead):

@@ -218,7 +218,7 @@ def test_new_server_joins_with_the_code_from_the_suggested_command(lab, start_la
     new = ["server", "--name", "new", "--data", tmp_path / "new", "--host", ADDRESS, "--base-port", lab.base_port]
     (command,) = advised(run_cli(*new).stderr, "is on another machine and requires the cluster key")
     assert advised(first.errors(), "To run a server on another machine") == [command]
-    assert advised(str(Sentence("clock_far", {"limit": 1})), "a clock can be set only") == [command]
+    assert advised(str(Sentence("clock_needs_key")), "A clock can be set only") == [command]
     reference = start("reference", "--bind", f"tcp://{ADDRESS}:{free_port()}", "--data", tmp_path / "reference")
     reference.wait_said("To get the code")
     assert advised(reference.errors(), "cannot use this reference") == [command]
