@@ -183,7 +183,7 @@ def test_two_starter_clients_exchange_messages(talk, unique_name, first, second)
     one.say("oi, pessoal")
     for talker in (one, other):
         talker.hears(f"{channel} {ana}: oi, pessoal")
-    other.say(f"@{ana} só para você")
+    other.say(f"/message {ana} só para você")
     one.hears(f"{ana} {bia}: só para você")
     for number in range(20):
         other.say(f"mensagem {number}")
@@ -213,7 +213,7 @@ def test_client_started_later_shows_earlier_messages(talk, unique_name, client, 
 def test_starter_client_shows_an_error_for_a_message_to_an_unknown_user(talk, unique_name, kind):
     talker = talk(kind, unique_name("ana"), unique_name("praça"))
     nobody = unique_name("ninguém")
-    talker.say(f"@{nobody} oi")
+    talker.say(f"/message {nobody} oi")
     wait_until(lambda: any(line.startswith("! ") and nobody in line for line in talker.lines), "a sentence")
 
 

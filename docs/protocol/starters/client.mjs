@@ -1,7 +1,7 @@
 // A small chat client to begin your own from. It needs: npm install zeromq @msgpack/msgpack
 //
 // Start `coreto up`, then `node client.mjs USER CHANNEL [BROKER] [PROXY]`. What you type goes to
-// the channel, `@bia text` to bia alone. ../vectors.json shows every message byte for byte.
+// the channel, `/message bia text` to bia alone. ../vectors.json shows every message byte for byte.
 
 import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
@@ -120,8 +120,9 @@ const { user = person } = await chat.write("login", { user: person });
 const { channel = place } = await chat.ask("channel", { channel: place });
 listen(chat, proxy, [new Topic(chat, channel, "channel"), new Topic(chat, user, "user")]);
 for await (const line of createInterface({ input: process.stdin })) {
-  const [, dst, text] = line.match(/^@(\S+) (.*)/) ?? [];
+  const [, dst, text] = line.match(/^\/message (\S+) (.*)/) ?? [];
   if (dst) await chat.write("message", { src: user, dst, message: text });
+  else if (line.startsWith("/")) console.log("To write to one person: /message bia text");
   else if (line) await chat.write("publish", { user, channel, message: line });
 }
 process.exit(0);

@@ -1,7 +1,7 @@
 """A small chat client to begin your own from. It needs: pip install pyzmq msgpack
 
 Start `coreto up`, then `python client.py USER CHANNEL [BROKER] [PROXY]`. What you type goes to
-the channel, `@bia text` to bia alone. ../vectors.json shows every message byte for byte.
+the channel, `/message bia text` to bia alone. ../vectors.json shows every message byte for byte.
 """
 
 import contextlib
@@ -112,9 +112,11 @@ def main(user, channel, broker="tcp://127.0.0.1:5555", proxy="tcp://127.0.0.1:55
     topics = {channel: Topic(chat, channel, "channel"), user: Topic(chat, user, "user")}
     threading.Thread(target=listen, args=(proxy, topics), daemon=True).start()
     for line in map(str.strip, sys.stdin):
-        if line.startswith("@"):
-            receiver, _, text = line[1:].partition(" ")
+        if line.startswith("/message "):
+            receiver, _, text = line.removeprefix("/message ").partition(" ")
             chat.write("message", src=user, dst=receiver, message=text)
+        elif line.startswith("/"):  # a mistyped /message must not be published
+            print("To write to one person: /message bia text")
         elif line:
             chat.write("publish", user=user, channel=channel, message=line)
 

@@ -3,7 +3,7 @@
  *     apt install gcc libzmq3-dev libmsgpack-dev && cc client.c -o client -lzmq -lmsgpackc
  *     ./client USER CHANNEL [BROKER] [PROXY]
  *
- * What you type goes to the channel, `@bia text` to bia alone. */
+ * What you type goes to the channel, `/message bia text` to bia alone. */
 
 #include "course.h"
 
@@ -87,11 +87,14 @@ static void catch_up(struct topic *topic)
 
 static void say(const char *user, const char *channel, char *line)
 {
-    char *said = strchr(line, ' ');
+    char *receiver = strncmp(line, "/message ", 9) == 0 ? line + 9 : NULL;
+    char *said = receiver ? strchr(receiver, ' ') : NULL;
     line[strcspn(line, "\r\n")] = 0;
-    if (line[0] == '@' && said) {
+    if (said) {
         *said = 0;
-        complain(ask("message", "src", user, "dst", line + 1, "message", said + 1, "id", new_id(), NULL));
+        complain(ask("message", "src", user, "dst", receiver, "message", said + 1, "id", new_id(), NULL));
+    } else if (line[0] == '/') { /* a mistyped /message must not be published */
+        puts("To write to one person: /message bia text");
     } else if (line[0]) {
         complain(ask("publish", "user", user, "channel", channel, "message", line, "id", new_id(), NULL));
     }

@@ -3,7 +3,7 @@
 //	apt install golang libzmq3-dev golang-github-vmihailenco-msgpack.v5-dev
 //	GO111MODULE=off GOPATH=/usr/share/gocode go run client.go course.go USER CHANNEL [BROKER] [PROXY]
 //
-// What you type goes to the channel, `@bia text` to bia alone.
+// What you type goes to the channel, `/message bia text` to bia alone.
 package main
 
 import (
@@ -123,9 +123,11 @@ func main() {
 	go listen(chat, words[3], []*Topic{{channel, "channel", -1}, {user, "user", -1}})
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		line := strings.TrimSpace(lines.Text())
-		if strings.HasPrefix(line, "@") {
-			receiver, said, _ := strings.Cut(line[1:], " ")
+		if strings.HasPrefix(line, "/message ") {
+			receiver, said, _ := strings.Cut(strings.TrimPrefix(line, "/message "), " ")
 			chat.write("message", Map{"src": user, "dst": receiver, "message": said})
+		} else if strings.HasPrefix(line, "/") { // a mistyped /message must not be published
+			fmt.Println("To write to one person: /message bia text")
 		} else if line != "" {
 			chat.write("publish", Map{"user": user, "channel": channel, "message": line})
 		}

@@ -19,7 +19,7 @@ import org.zeromq.ZMQ;
  * javac *.java && java Client USER CHANNEL [BROKER] [PROXY]
  * </pre>
  *
- * What you type goes to the channel, `@bia text` to bia alone.
+ * What you type goes to the channel, `/message bia text` to bia alone.
  */
 class Client extends Course {
     static final int ANSWER_MS = 10_000; // the broker answers within 5 s, whatever happens behind it
@@ -113,9 +113,10 @@ class Client extends Course {
         listener.start();
         var lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
-            String[] parts = line.strip().split(" ", 2);
-            if (line.startsWith("@") && parts.length > 1)
-                write("message", map("src", user, "dst", parts[0].substring(1), "message", parts[1]));
+            String[] parts = line.strip().split(" ", 3);
+            if (parts[0].equals("/message") && parts.length == 3)
+                write("message", map("src", user, "dst", parts[1], "message", parts[2]));
+            else if (parts[0].startsWith("/")) System.out.println("To write to one person: /message bia text");
             else if (!line.isBlank()) write("publish", map("user", user, "channel", channel, "message", line.strip()));
         }
         System.exit(0);
