@@ -50,3 +50,10 @@ def test_listed_host_name_is_used_once_it_resolves_to_another_machine(monkeypatc
     address = directory.address_of("proxy", USUAL)
     forget_names()
     assert address == expected
+
+
+@pytest.mark.parametrize("name", ["lab-03", "LAB-03.example.edu"])
+def test_role_listed_under_this_machines_name_is_used_although_that_resolves_to_loopback(monkeypatch, name):
+    monkeypatch.setattr("coreto.client.directory.look_up", lambda host: "127.0.1.1")
+    monkeypatch.setattr("socket.gethostname", lambda: "lab-03")
+    assert directory_with({"proxy": f"tcp://{name}:5558"}).address_of("proxy", USUAL) == f"tcp://{name}:5558"

@@ -268,6 +268,15 @@ def test_teacher_of_separate_roles_fails_over_anywhere_but_shows_the_proof_only_
         assert server.routing_id == routing_id
 
 
+def test_broker_on_another_machine_is_not_shown_the_proof(context, monkeypatch):
+    monkeypatch.setattr(lines_module, "is_here", lambda host: host == "127.0.0.1")
+    config = ConnectionConfig("tcp://127.0.0.99:1", "", "either", "float", Directory(), lambda: b"proof")
+    with closing(Connections(context, config, QUICK, Lamport())) as connections:
+        connections.open(0.0)
+        broker, _monitor = connections.sockets
+        assert broker.routing_id == b""
+
+
 def test_client_reclaims_its_user_name_from_another_device_and_retries_the_login(context, broker):
     with ThreadPoolExecutor(1) as executor, Client(INSIDE, context=context) as client:
         result = executor.submit(client.ask, "login", user="ana", name_code="mine")
