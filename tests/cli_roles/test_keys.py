@@ -22,6 +22,7 @@ def test_join_code_is_the_same_each_time_it_is_printed(tmp_path):
     assert read_code(first.stdout)
     assert f"This code is new, because {tmp_path / 'new'} had none" in first.stderr
     assert "is new" not in second.stderr
+    assert "coreto server --host HOST --name NAME\n" in second.stderr, "no broker runs here, and the code is secret"
     assert json.loads(run("key", "--data", tmp_path / "new", "--json").stdout)["join"] == first.stdout.strip()
 
 

@@ -20,6 +20,7 @@ from tests.support.waiting import wait_until
 SECONDS = 90.0
 """Maximum wait for each step, on a busy machine too."""
 CHANNEL = "geral"
+CODE = r"\b([a-z2-7]{32})\b"
 NAME_QUESTION = "people you invite"
 """Before the first invitation, the teacher is asked to protect their name."""
 
@@ -198,9 +199,19 @@ class Room:
 
     def add_servers(self):
         """Do what /invite server says, on two machines."""
-        self.joining = self.teacher.type("/invite server", r"coreto server (--host \S+ --join \w+) ")[1].split()
-        for window in [machine.open("server", *self.joining, "--name", name) for name, machine in self.servers.items()]:
+        host, code = self.teacher.type("/invite server", rf"(?s)coreto server --host (\S+) --name.*?{CODE}").groups()
+        self.joining = ["--host", host, "--join", code]
+        windows = [machine.open("server", "--host", host, "--name", name) for name, machine in self.servers.items()]
+        for window in windows:
+            window.shows("Join code")
+            window.type(code)
+        for window in windows:
             window.shows("is a learner")
+
+    def saved_codes(self):
+        """Return the flags for the two codes that /invite teacher shows."""
+        join, teacher = self.teacher.type("/invite teacher", rf"(?s)--take-over HOST.*?{CODE}.*?{CODE}").groups()
+        return ["--join", join, "--teacher", teacher]
 
     def promote_servers(self):
         for name in self.servers:

@@ -23,7 +23,7 @@ def lab(room):
 
 @further_take_over
 def test_no_message_is_lost_when_a_replaced_first_machine_comes_back(lab):
-    codes = lab.teacher.type("/invite teacher", r"--take-over HOST (--join \S+ --teacher \S+)\s")[1].split()
+    codes = lab.saved_codes()
     chat = lab.chat(lab.first)
     lab.write(chat, lab.teacher)
     lab.first.power_off()
@@ -73,7 +73,7 @@ def test_protected_names_and_teacher_rights_survive_replacing_the_first_machine(
     room.teacher.type("", "coreto chat --host")
     room.add_servers()
     room.promote_servers()
-    codes = room.teacher.type("/invite teacher", r"--take-over HOST (--join \S+ --teacher \S+)\s")[1].split()
+    codes = room.saved_codes()
     ana = room.student.open("chat", "--plain", "--host", room.first.address, "--user", "ana")
     ana.shows("You are in geral")
     ana.type("/protect", "is protected")

@@ -60,7 +60,7 @@ def test_three_machine_lab_can_be_set_up_and_taken_over_as_the_manual_describes(
     room.add_servers()
     for line in re.findall(r"^    (/(?:promote|remove) \S+)$", MANUAL.read_text("utf-8"), re.MULTILINE):
         vote(room, line)
-    codes = room.teacher.type("/invite teacher", r"--take-over HOST (--join \S+ --teacher \S+)\s")[1].split()
+    codes = room.saved_codes()
     has_only(room, first, "s1", "lab-02", "lab-03")
     assert "s2 has stopped" in room.teacher.text
     room.write_by_phone("bia", chat, room.teacher)
@@ -82,7 +82,10 @@ def test_three_machine_lab_can_be_set_up_and_taken_over_as_the_manual_describes(
 
     first.power_off()
     room.write(chat)
-    room.start_teacher("--take-over", third.address, *codes, on=room.student)
+    room.start_teacher("--take-over", third.address, on=room.student)
+    for question, code in zip(("Join code", "Teacher's code"), codes[1::2], strict=True):
+        room.teacher.shows(question)
+        room.teacher.type(code)
     learner = room.teacher.shows(r"(?s)servers (s\d+)\..*You are in geral")[1]
     room.write(chat, room.teacher)
     room.student.comes_to("promote", learner)

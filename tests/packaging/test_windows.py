@@ -202,11 +202,13 @@ def test_windows_cluster_can_add_machines_and_then_replace_its_first_machine(pro
                 written += line
 
         start(first, "{", "up", "--servers", "1", "--no-repl", "--ready-json")
-        joining = re.search(r"--host \S+ --join \w+", first.run("exec", "invite server"))[0].split()
+        invitation = re.search(r"(?s)--host (\S+).*?\b([a-z2-7]{32})\b", first.run("exec", "invite server"))
+        joining = ["--host", invitation[1], "--join", invitation[2]]
         for name, person in {"lab-02": second, "lab-03": third}.items():
             start(person, "is a learner", "server", *joining, "--name", name)
             first.run("promote", name)
-        codes = re.search(r"--join \w+ --teacher \w+", first.run("exec", "invite teacher"))[0].split()
+        join_code, teacher_code = re.findall(r"\b[a-z2-7]{32}\b", first.run("exec", "invite teacher"))
+        codes = ["--join", join_code, "--teacher", teacher_code]
         third.run("chat", "--host", hosts.address("h1"), commands="/login ana\n/join geral\nantes da queda\n")
 
         hosts.unplug("h1")

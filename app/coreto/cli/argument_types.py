@@ -189,7 +189,7 @@ def teacher_code(text: str) -> ClusterKey:
     try:
         return join_code(text)
     except ArgumentTypeError:
-        raise ArgumentTypeError(_("this is not a teacher's code: copy the whole line from /invite teacher")) from None
+        raise ArgumentTypeError(_("this is not a teacher's code: copy it from /invite teacher")) from None
 
 
 def topic(text: str) -> str:

@@ -123,11 +123,12 @@ def test_event_reporter_thread_sleeps_until_there_are_new_events(join, listen, m
     wait_until(lambda: len(heard.events) == 2, "the second event")
 
 
-def test_server_that_follows_another_first_machine_closes_its_old_socket(join):
-    server, _orders = join()
+def test_server_that_follows_another_first_machine_closes_its_old_socket_and_ends_its_faults(join):
+    server, orders = join()
     old_socket = server._socket
     server.send_command(b"127.0.0.2")
     wait_until(lambda: old_socket.closed, "the socket to the former first machine is closed")
+    assert orders[:2] == [RESUME, encode_command(PutFaults(()))]
 
 
 def test_full_event_report_drops_message_traces_but_keeps_state_events(join, listen):

@@ -60,8 +60,9 @@ class Teacher(Model):
         """Return the host and the code that /invite server shows, or None."""
         facts = self.first.type("/invite server").get("facts") if self.has_teacher else None
         if facts and not self.codes:
-            self.codes = re.findall(r"--(?:join|teacher) \S+", self.first.type("/invite teacher")["facts"]["teacher"])
-        return facts and re.search(r"--host (\S+) --join (\S+)", facts["server"]).groups()
+            codes = self.first.type("/invite teacher")["facts"]
+            self.codes = [f"--join {codes['join']}", f"--teacher {codes['teacher_code']}"]
+        return facts and (re.search(r"--host (\S+)", facts["server"])[1], facts["join"])
 
     def join(self, machine, code="", data=""):
         if not (invitation := self.invitation()):

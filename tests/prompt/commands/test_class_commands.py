@@ -76,7 +76,8 @@ def test_invitation_to_the_chat_contains_only_the_chat_key(teacher, control, tmp
     assert code not in shown
     assert "#k=w" not in shown
     assert "#k=w" in type_line(teacher, "/invite screen")
-    assert f"--join {code}" in type_line(teacher, "/invite server")
+    lines = type_line(teacher, "/invite server").splitlines()
+    assert [code in line for line in lines if code in line or "coreto server" in line] == [False, True]
 
 
 def test_invite_command_suggests_the_terminal_client_if_there_is_no_web_interface(teacher, control, monkeypatch):

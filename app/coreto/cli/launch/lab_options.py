@@ -9,6 +9,7 @@ import os
 
 from msgspec.structs import replace
 
+from coreto.cli.launch.code_input import ask_for_code
 from coreto.cli.launch.options import UpOptions
 from coreto.cli.launch.role_options import cluster_folder
 from coreto.cli.launch.running_twin import refuse_running_twin
@@ -87,18 +88,21 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
     decision = decide_up(read_contents(folder), UpFlags(options.servers, takes_over=True))
     if isinstance(decision, RefuseStart):
         raise CommandError(decision.reason)
-    key = options.lab_key or read_key(folder.path)
+    key, teacher = options.lab_key, options.teacher
+    if key is None:
+        # Ask even if the folder has a key: it may be that of a cluster which once ran on this machine.
+        key = ask_for_code(_("Join code, from /invite teacher (hidden as you type):")) or read_key(folder.path)
+        if key is not None and teacher is None:
+            teacher = ask_for_code(_("Teacher's code (press Enter if you don't have it):"))
     if key is None:
         message = _(
-            "--take-over needs the codes that /invite teacher showed: add --join CODE --teacher CODE. The join code "
-            "is also in the file cluster.key in the data folder of each server."
+            "--take-over needs the codes that /invite teacher showed: type them when asked, or add --join CODE "
+            "--teacher CODE. The join code is also in the file cluster.key in the data folder of each server."
         )
         raise CommandError(message, USAGE)
     context = make_context()
     try:
-        live_servers, servers_follow, warning = take_over(
-            context, folder, host, options.base_port, key, options.teacher
-        )
+        live_servers, servers_follow, warning = take_over(context, folder, host, options.base_port, key, teacher)
     finally:
         end_context(context)
     names = ", ".join(server.name for server in live_servers)
@@ -107,8 +111,8 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
     else:
         say(
             _(
-                "Without --teacher, the servers won't switch over automatically: restart {names}, one at a time, with "
-                "--host {host}.",
+                "Without the teacher's code, the servers won't switch over automatically: restart {names}, one at a "
+                "time, with --host {host}.",
                 names=names,
                 host=options.listen if options.listen not in (LOOPBACK, EVERYWHERE) else room_host(),
             )

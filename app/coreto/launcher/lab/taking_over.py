@@ -142,7 +142,7 @@ def _ask_members(context: Context, live_servers: list[ListedServer], key: Cluste
         discovery.on_members(ask_direct(context, coordinator.address, "members", key=key).data)
     except ClientError:
         raise ExplainedError(
-            _("{name} does not accept the code in --join: use this lab's join code.", name=coordinator.name)
+            _("{name} does not accept this join code: use the one from this lab.", name=coordinator.name)
         ) from None
     if discovery.initial_config is None:
         raise ExplainedError(str(Sentence("other_version")))
@@ -158,7 +158,7 @@ def _next_first_machine(
     if teacher and (first_machine := next_with_key(survey, sealing_key(teacher), own_claim, new_tie_break())):
         return first_machine, teacher
     if given_key is not None:
-        raise ExplainedError(_("No server accepts the code in --teacher: use the one that /invite teacher showed."))
+        raise ExplainedError(_("No server accepts this teacher's code: use the one that /invite teacher showed."))
     # It isn't an error if the servers reject the folder's teacher key: the lab may have a new key by now.
     return next_without_key(survey, own_claim, new_tie_break()), None
 
