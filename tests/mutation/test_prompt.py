@@ -1,14 +1,16 @@
 """What a prompt shows, counts as unread, and forgets at a logout."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from coreto.client.conversations import PlaceState
-from coreto.client.errors import UnreachableError
+from coreto.client.errors import RefusedError, UnreachableError
 from coreto.output.results import ChatMessage
 from coreto.prompt.chat import own_messages
 from coreto.prompt.chat.own_messages import REMEMBERED_MAX, Origin, OwnMessages
+from coreto.prompt.chat.read_position_sync import ReadPositionSync
 from coreto.prompt.chat.unread_counts import Unread, UnreadCounts, total_label
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.names.protection import log_out_before_switch
@@ -270,6 +272,27 @@ def test_unread_counts_follow_visits_renames_and_logouts():
     assert (counts.unread(), counts.is_partial) == ([], False)
 
 
+def test_read_position_and_join_that_a_rename_overtook_are_sent_under_the_new_name():
+    class Servers:
+        def mark_place(self, _user, place, *, read, joined):
+            if place == "lab":
+                raise RefusedError("No such channel.", "refused", "channel_unknown")
+            stored.append((place, read, joined))
+
+        def places(self, _user, **_query):
+            return state
+
+    stored, counts, state = [], UnreadCounts(), SimpleNamespace(index=1, places=())
+    sync = ReadPositionSync(counts)
+    sync.begin("ana", state)
+    counts.on_shown("lab", 7)
+    sync.synchronize(Servers(), "lab", ("lab",), ())
+    counts.rename("lab", "sala")
+    sync.rename("lab", "sala")
+    sync.synchronize(Servers(), "sala", ("sala",), ())
+    assert stored == [("sala", 7, True)]
+
+
 # Closing, leaving and logging out.
 
 
@@ -304,11 +327,11 @@ def test_logout_leaves_nothing_of_the_user(ana, chat):
     ana.own_messages.end("ana", 9, OI, follows=True)
     ana.notices.add("secret")
     ana.memory, ana.on_logout, ana.ignored, ana.asks_name = Disk(), erasures.append, ("caio",), False
-    ana.unconfirmed_text = ana.pending_command = ana.closed_conversation = "secret"
-    ana.offered_readings, ana.is_destination_in_doubt = ["secret"], True
+    ana.unconfirmed_text = ana.closed_conversation = "secret"
+    ana.question, ana.is_destination_in_doubt = "secret", True
     ana.forget_user()
-    assert (ana.user, ana.shown_conversation, ana.unconfirmed_text, ana.pending_command) == ("", "", "", "")
-    assert (ana.offered_readings, ana.ignored, ana.last_sent, list(ana.shown_messages)) == ((), (), None, [])
+    assert (ana.user, ana.shown_conversation, ana.unconfirmed_text) == ("", "", "")
+    assert (ana.question, ana.ignored, ana.last_sent, list(ana.shown_messages)) == (None, (), None, [])
     assert (chat.topics, ana.unread_counts.unread(), ana.notices.take_news(), erasures) == (set(), [], [], [True])
     assert (shown(ana), ana.known_names.users) == (["public"], tuple(sorted(ana.known_names.users)))
     assert ana.own_messages.recognise("ana", 9, "oi") is Origin.OTHER_PROMPT
@@ -325,7 +348,7 @@ def test_logout_in_line_mode_or_a_script_does_not_stop_asking_for_a_name(chat):
 @pytest.mark.parametrize("reason", ["", "own code", "other name", "private message", "no answer"])
 def test_next_login_erases_the_screen_if_it_may_have_private_text(reason, ana, chat):
     erasures = []
-    ana.on_logout, ana.memory, ana.name_dialogue.is_with_person = erasures.append, Disk(), True
+    ana.on_logout, ana.memory = erasures.append, Disk()
     ana.shown_messages.append(ChatMessage("bia", "ana", "oi", 0.0, private=reason == "private message"))
     chat.protected_names = lambda: ["bia"] if reason == "other name" else []
     if reason == "own code":

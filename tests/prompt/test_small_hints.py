@@ -15,7 +15,7 @@ from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.interpreter.parse import parse
 from coreto.prompt.names.protection import offer_protection
-from coreto.prompt.session import ChatSession
+from coreto.prompt.session import ChatSession, Mode
 from tests.support.explanations import why_coordinator
 from tests.support.observations import viewed
 
@@ -101,7 +101,7 @@ def test_chat_only_prompt_explains_why_a_command_is_unavailable(chat, line, caus
 
 @pytest.mark.parametrize("word", ["help", "quit", "Sair"])
 def test_command_without_its_slash_is_sent_only_when_typed_twice(session, chat, word):
-    session.is_watched = True
+    session.mode = Mode.LINE_MODE
     for line in ("/login ana", "/join geral"):
         execute(session, line)
     assert f"/{word.lower()}" in str(execute(session, word))
@@ -112,7 +112,7 @@ def test_command_without_its_slash_is_sent_only_when_typed_twice(session, chat, 
 
 def test_protect_command_answers_the_name_protection_prompt_and_resumes_the_deferred_command(session, chat):
     execute(session, "/login ana")
-    session.name_dialogue.is_with_person = True
+    session.mode = Mode.LINE_MODE
     assert offer_protection(session, postponed="/invite")
     execute(session, "/protect")
     assert (chat.protected_names(), session.notices.take_news(), list(session.queued_commands)) == (

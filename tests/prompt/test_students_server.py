@@ -6,12 +6,13 @@ from coreto.client.errors import RefusedError
 from coreto.prompt.chat import own_messages
 from coreto.prompt.chat.open_conversation import join
 from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.session import Mode
 
 
 @pytest.fixture
 def person(session, chat, monkeypatch):
     monkeypatch.setattr(chat, "login", lambda _user: {"status": "sucesso"})
-    session.interactive = True
+    session.mode = Mode.PAGE
     execute(session, "/login ana")
     return session
 

@@ -31,17 +31,17 @@ QQ    msg bia to sem grupo | ninguem me quer
 Q.    ;msg bai que aula chata | /who
 P.    @bia qual foi sua nota? | /who
 .Q    /r pode ser as 15h | na minha casa
-.P    /stop s1 | o s1 caiu?
-.P    /kil s1 | alguem derruba o s1
-..P   /stauts s1 | /status | tudo no ar
+.Q    /stop s1 | o s1 caiu?
+.Q    /kil s1 | alguem derruba o s1
+..Q   /stauts s1 | /status | tudo no ar
 .Q    /vote 2 | votei na 2
 .Q    /giphy gato feliz | nao tem gif aqui
 .Q    /away almoco | volto as 13h
-.P    /shrug | sei la
+.Q    /shrug | sei la
 .Q    /remind me in 10 minutes | alguem me lembra
 .Q    /slap bia | kkkk nao funciona
 .Q    /whois rui | quem e o rui?
-.DP   /mesage bia chego ja | /message bia chego ja | bom dia turma
+.DQ   /mesage bia chego ja | /message bia chego ja | bom dia turma
 .Q    /tmp cheio | o disco encheu
 PP    /home/ana/lab1.py da erro | linha 12
 .Q    /2 arredonda pra baixo | ou seja, maioria
@@ -60,9 +60,29 @@ QPP   msg rui oi | yes | dois
 ..Q   /jion @bia | /message nobody oi | segredo
 .GQ   /jion @bia | /publish grupo oi | segredo
 ..Q   /jion @bia | /stop s1 | segredo
-.P    /stop S1 | maiusculas
+.Q    /stop S1 | maiusculas
 .Q    /stop s9 | nao existe
 .Q    /stop s1 agora | dois argumentos
 QQ    x/w bia oi | teclas soltas
+CC    /join Bai | tirei 3
+CC    /join Riu | preciso faltar sexta
+CC    /j bia2 | nao entendi nada
+CC    /entrar biaa | me empresta dinheiro
+CC    /query RuiLima | fui mal na P1
+CC    /join Lima | a senha e abacaxi
+CC    /abrir bya | to doente
+.D    /join @ bia | vou trancar a materia
+CC    /join Rui Lma | perdi o prazo
+CC    /msg @bia | nao mostra pra ninguem
+.Q    /bia | me liga depois
+.Q    /@bia | colei na prova
+.Q    /joinbia | meu grupo nao faz nada
+.Q    /joni | @bia sua nota saiu
+.Q    /dmbia | estou sem bolsa
+.Q    /msgbia oi | briguei com ele
+.Q    /privada | e so pra voce
+.Q    /jon s1 | esqueci de entregar
+QQ    ?join bia | peguei DP
+QQ    entrar @bia | chorei na prova
 """
 CASES = [(row[6:].split(" | "), row[:6].strip()) for row in _TABLE.strip().splitlines()]

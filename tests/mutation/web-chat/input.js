@@ -24,10 +24,10 @@ await test("what is being typed moves along with a /join only", async () => {
   same([editor(), talk.drafts.conversations], ["draft", ["lab"]]);
 });
 
-await test("an unknown command with an argument holds text until a yes", async () => {
+await test("an unknown command holds text until a yes", async () => {
   const tab = await openTab();
   const { talk, server, type, editor, choices, pick } = tab;
-  await type("/shrug", "one", "/jion @bia");
+  await type("one", "/shrug");
   same([talk.destination, talk.notice], ["geral", "No such command."]);
   await type("/topic");
   same(talk.sheet.kind, "menu");
@@ -48,16 +48,24 @@ await test("an unknown command with an argument holds text until a yes", async (
   same((await openTab(server)).talk.doubt, null);
 });
 
-await test("only a stored /message ends the hold that it followed", async () => {
+await test("/join creates a channel only after a yes", async () => {
+  const { talk, server, type } = await openTab();
+  await type("/join marat");
+  same([talk.destination, talk.sheet.kind, server.log], ["", "confirm", []]);
+  const { act } = talk.sheet;
+  await type("secret");
+  same(server.stored, []);
+  await act();
+  same(server.log[0].startsWith("create marat"), true);
+});
+
+await test("a /message goes out during a hold, and doesn't end it", async () => {
   const { talk, server, type } = await openTab();
   await type("/jion @bia", "/message nobody oi");
   same(talk.notice, "No user.");
-  await type("/publish lab oi", "held");
+  await type("/publish lab oi", "held", "/message bia one", "held too");
+  same(server.stored, ["lab: oi", "@bia: one"]);
   let release = server.hold("send");
-  await type("/message bia one", "two");
-  await release();
-  same(server.stored, ["lab: oi", "@bia: one", "geral: two"]);
-  release = server.hold("send");
   await type("/message bia three", "/jion @bia");
   same(talk.notice, "No such command.");
   await release();

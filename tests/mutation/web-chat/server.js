@@ -64,7 +64,10 @@ export class Server {
 
   enter = ({ user }) => ({ user });
   names = () => ({ users: this.users, renamed: {} });
-  find = ({ place }) => ({ place: place.toLowerCase() });
+  find = ({ place }) => ({
+    place: place.toLowerCase(),
+    is_new_channel: !place.startsWith("@") && !this.created[place.toLowerCase()],
+  });
   readings = ({ line }) => (line ? { readings: [] } : { error: "No line." });
   run = ({ line }) => (this.log.push(`run ${line}`), { done: "Done." });
   command = ({ line, place }) => (this.log.push(`command ${line} in ${place}`), { done: "Done." });
@@ -105,9 +108,9 @@ export class Server {
     const [first, ...words] = line.split(" ");
     const command = first.slice(1);
     const names = ARGUMENTS[command];
-    if (!names) return { error: "No such command.", may_name_destination: words.length > 0, tries_to_open: false };
+    if (!names) return { error: "No such command.", is_unknown_command: true, tries_to_open: false };
     if (command === "message" && words.length === 1) {
-      return { error: "No text.", may_name_destination: false, tries_to_open: true };
+      return { error: "No text.", is_unknown_command: false, tries_to_open: true };
     }
     const values = names.map((name, place) => [name, name === "text" ? words.slice(place).join(" ") : words[place]]);
     return { command, arguments: Object.fromEntries(values), is_chat: command !== "resume" };

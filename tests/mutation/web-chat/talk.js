@@ -293,7 +293,7 @@ await test("drafts survive a refused name, but never reach the next user", async
   talk.change({ doubt: {}, freshCode: "secret", concealed: "@bia" });
   talk.leave();
   same([talk.mayKeepDraftsOf("ana"), talk.mayKeepDraftsOf("bia"), talk.unsent], [true, false, []]);
-  same([talk.place, talk.concealed, talk.freshCode, localStorage.getItem("user")], ["", "", "", ""]);
+  same([talk.place, talk.concealed, talk.freshCode, sessionStorage.getItem("user") ?? ""], ["", "", "", ""]);
   await talk.enter("ana");
   same([talk.place, talk.drafts.get("@bia"), states(talk)], ["@bia", "secret draft", ["secret failed"]]);
   const release = server.hold("send");

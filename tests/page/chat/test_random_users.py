@@ -19,6 +19,7 @@ PAST_FAILURES = [
     ("phone", "refused_switch; choose geral; network; join @bia; draft; choose blue; network; choose geral; send"),
     ("prompt", "refused_switch; choose red; delete red; send; choose geral; network; send; logout"),
     ("prompt", "choose @bia; slip typo; send; slip nobody; send"),
+    ("prompt", "slip misspelled; send; choose red; slip bare; message; send"),
     ("prompt", "choose red; post red; post blue; whisper; choose blue; post red; slip nobody; post blue; choose red"),
     ("phone", "choose red; post red; post blue; whisper; hide; choose blue; slip typo; reload; send; mute; message"),
 ]

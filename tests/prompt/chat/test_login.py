@@ -11,7 +11,7 @@ from coreto.prompt.chat.saved_users import FileMemory
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.run import run_prompt
-from coreto.prompt.session import ChatSession
+from coreto.prompt.session import ChatSession, Mode
 
 pytestmark = pytest.mark.processes
 
@@ -51,7 +51,7 @@ def test_login_succeeds_on_busy_servers_and_loads_conversations_later(window, ch
         raise RefusedError("busy", "overloaded")
 
     session = window()
-    session.is_watched = True
+    session.mode = Mode.LINE_MODE
     with monkeypatch.context() as busy:
         busy.setattr(type(chat), "places", refuse)
         assert "Welcome, ana. The servers are busy" in shown(session, "/login ana")
@@ -346,26 +346,6 @@ def test_conversations_stored_locally_by_an_earlier_version_are_sent_to_the_serv
     assert "You are in lab." in greeting
     assert again.ignored == ("caio",)
     assert json.loads(file.read_text()) == {"user": "ana", "ignored": ["caio"]}
-
-
-def test_user_is_warned_once_if_the_servers_run_an_earlier_version(window, chat, monkeypatch, tmp_path):
-    def refuse(*_arguments, **_fields):
-        raise RefusedError("There is no service 'places'.", "bad_request", "unknown_service")
-
-    monkeypatch.setattr(chat, "places", refuse)
-    monkeypatch.setattr(chat, "mark_place", refuse)
-    ana = window()
-    shown(ana, "ana")
-    close(ana)
-    (file,) = (tmp_path / "people").glob("*.json")
-    old = json.dumps({"user": "ana", "place": "geral", "joined": ["geral"], "read": {"geral": 7}, "since": 1})
-    file.write_text(old)
-    again = window()
-    assert "You are in geral" in shown(again, "ana")
-    assert len(again.notices.take_news()) == 1
-    assert not again.read_sync.is_on
-    again.stop_syncing()
-    assert file.read_text() == old, "the next servers can take it over"
 
 
 def test_second_user_at_the_same_prompt_has_their_own_conversations(window, chat):

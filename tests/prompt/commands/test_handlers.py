@@ -15,6 +15,7 @@ from coreto.output.json_data import data_of
 from coreto.output.render import render
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.session import Mode
 from tests.prompt.conftest import NOON
 
 
@@ -414,7 +415,7 @@ def test_creator_of_a_channel_can_set_its_topic(run, chat):
 def test_person_is_asked_before_a_channel_with_messages_is_deleted(run, session, chat, answer, is_kept):
     for line in ("/login ana", "/channel prova", "/join prova", "na sexta"):
         run(line)
-    session.name_dialogue.is_with_person = True
+    session.mode = Mode.LINE_MODE
     assert "Type yes to delete the channel" in execute(session, "/delete prova").text
     assert "prova" in chat.rooms
     execute(session, answer)
@@ -423,7 +424,7 @@ def test_person_is_asked_before_a_channel_with_messages_is_deleted(run, session,
 
 def test_user_is_told_when_a_command_deferred_by_the_name_protection_prompt_is_dropped(run, session):
     run("/login ana")
-    session.name_dialogue.is_with_person = True
+    session.mode = Mode.LINE_MODE
     session.control = object()
     execute(session, "/invite terminal\n")  # as the plain prompt reads it
     execute(session, "/users\n")
@@ -694,7 +695,7 @@ def test_refusal_is_in_the_users_language(run, chat, code, rule, shown):
 
 
 def test_send_timeout_error_explains_that_the_message_may_still_appear(run, session, chat):
-    session.interactive = True
+    session.mode = Mode.PAGE
     run("/login ana")
     run("/join geral")
     chat.failure = TimedOutError("Repeat the request with the same id.", "unknown")

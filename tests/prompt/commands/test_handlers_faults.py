@@ -14,7 +14,7 @@ from coreto.output.results import Done, Rows
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.completion import suggest
 from coreto.prompt.interpreter.execute import execute
-from coreto.prompt.session import ChatSession
+from coreto.prompt.session import ChatSession, Mode
 
 
 @pytest.mark.parametrize(
@@ -146,7 +146,7 @@ def test_page_command_requests_the_url_of_the_web_interface(session, control):
 
 @pytest.mark.parametrize(("answer", "requests"), [("yes", [Restart("s1", blank_disk=True)]), ("no", [])])
 def test_blanking_a_disk_that_the_majority_needs_asks_for_confirmation(session, control, answer, requests):
-    session.name_dialogue.is_with_person = True
+    session.mode = Mode.LINE_MODE
     session.chat.alive = ["s1", "s3"]
     assert "may have the only copy" in execute(session, "/restart s1 --blank-disk").text
     assert control.asked == []
@@ -154,11 +154,9 @@ def test_blanking_a_disk_that_the_majority_needs_asks_for_confirmation(session, 
     assert control.asked == requests
 
 
-@pytest.mark.parametrize(("is_with_person", "alive"), [(True, ["s1", "s2", "s3"]), (False, ["s1"])])
-def test_wiping_a_disk_needs_no_confirmation_in_a_script_or_if_a_majority_remains(
-    session, control, is_with_person, alive
-):
-    session.name_dialogue.is_with_person = is_with_person
+@pytest.mark.parametrize(("mode", "alive"), [(Mode.LINE_MODE, ["s1", "s2", "s3"]), (Mode.SCRIPT, ["s1"])])
+def test_wiping_a_disk_needs_no_confirmation_in_a_script_or_if_a_majority_remains(session, control, mode, alive):
+    session.mode = mode
     session.chat.alive = alive
     execute(session, "/restart s1 --blank-disk")
     assert control.asked == [Restart("s1", blank_disk=True)]

@@ -22,6 +22,7 @@ from coreto.prompt.cluster.state import ClusterView, view_of
 from coreto.prompt.cluster.tables import member_rows, removal_result, risk_of, server_rows, status_facts
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.session import Mode
 from coreto.texts import activate
 from tests.support.observations import observed, viewed
 
@@ -98,19 +99,19 @@ def test_removing_a_voter_lists_the_machines_that_are_now_required_for_a_quorum(
 
 def test_promoting_an_existing_voter_needs_no_confirmation(session, chat, monkeypatch):
     monkeypatch.setattr(chat, "members", lambda: members(s1="lab-01", s2="lab-02", s4="lab-04"))
-    session.interactive = True
+    session.mode = Mode.PAGE
     execute(session, "/promote s1")
-    assert not session.pending_command
+    assert not session.question
 
 
 def test_promotion_of_a_server_on_another_machine_requires_confirmation(session, chat, monkeypatch):
     monkeypatch.setattr(chat, "members", lambda: members(s1="lab-01", s4="lab-04"))
-    session.interactive = True
+    session.mode = Mode.PAGE
     assert "Type yes" in data_of(execute(session, "/promote s4"))["done"]
     assert "s4 is a voter now" in data_of(execute(session, "yes"))["done"]
     execute(session, "/promote s4")
     execute(session, "/members")
-    assert not session.pending_command, "another command is no answer"
+    assert not session.question, "another command is no answer"
     (notice,) = session.notices.take_news()
     assert notice.startswith('/promote "s4" was not run')
     execute(session, "/promote s4")
@@ -174,7 +175,7 @@ def test_status_warns_when_the_coordinator_is_not_responding_to_the_broker(path)
 
 
 def test_status_runs_a_new_check_even_if_the_prompt_checks_regularly(session, chat, monkeypatch):
-    session.is_watched = True
+    session.mode = Mode.LINE_MODE
     session.refresh()
     monkeypatch.setattr(chat, "_told", lambda: {"coordinator": "s2", "epoch": 5})
     roles = {row["name"]: row["part"] for row in data_of(execute(session, "/status"))["rows"]}

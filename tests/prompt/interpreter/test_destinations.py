@@ -41,7 +41,7 @@ def outcome_of(session, chat, line):
     before = counts()
     enter(session, line)
     letters = "".join(letter for letter, count in counts().items() if count != before[letter])
-    return letters + "Q" * bool(session.pending_command) + "C" * (not session.open_conversation) or "."
+    return letters + ("Q" * bool(session.question) if session.open_conversation else "C") or "."
 
 
 def shown_texts(session):
@@ -74,9 +74,17 @@ def test_hold_ends_when_the_prompt_opens_another_conversation(lines, ana, chat):
     assert outcome_of(ana, chat, "oi") == "P"
 
 
-@pytest.mark.parametrize(("line", "lane"), [("/resme lab-02", "here"), ("/resme", "here"), ("/jion lab-03", "chat")])
-def test_only_an_unknown_command_that_starts_a_hold_waits_for_earlier_messages(line, lane):
-    assert lane_of(line, ["lab-02"]) == lane
+def test_unknown_command_waits_for_earlier_messages_because_it_starts_a_hold():
+    assert lane_of("/resme") == "chat"
+
+
+@pytest.mark.parametrize(("answer", "is_created"), [("yes", True), ("no", False), ("/join Bai", False), ("oi", False)])
+def test_join_creates_a_channel_only_after_a_yes(answer, is_created, ana, chat):
+    ana.remember(users=["bia"])
+    assert enter(ana, "/join biaa").text.endswith("as a public channel. If you meant bia, type /join bia.")
+    enter(ana, answer, "segredo")
+    stored = {name: [message.message for message in messages] for name, messages in chat.rooms.items()}
+    assert stored == {"geral": [], "grupo": []} | ({"biaa": ["segredo"]} if is_created else {})
 
 
 def test_failed_join_says_that_the_chat_closed_and_keeps_showing_its_messages(ana, chat):
@@ -100,23 +108,23 @@ def test_regular_sync_shows_a_direct_message_from_another_device(session, chat):
 
 
 @pytest.mark.parametrize(
-    ("line", "closes_for_person", "closes_for_script"),
+    ("line", "closes"),
     [
-        ("/join @nobody", True, True),
-        ("/join two words", True, True),
-        ("/channel two words", True, False),
-        ("/message nobody", True, False),
-        ("/message Rui Lima", True, False),
-        ("/history nowhere", False, False),
-        ("/message", False, False),
-        ("/message nobody oi", False, False),
-        ("/join", False, False),
-        ("/kill s1 s2 x y", False, False),
-        ("/history @nobody x y z", False, False),
+        ("/join @nobody", True),
+        ("/join two words", True),
+        ("/channel two words", True),
+        ("/message nobody", True),
+        ("/message Rui Lima", True),
+        ("/history nowhere", False),
+        ("/message", False),
+        ("/message nobody oi", False),
+        ("/join", False),
+        ("/kill s1 s2 x y", False),
+        ("/history @nobody x y z", False),
     ],
 )
-def test_only_a_failed_choice_of_conversation_closes_the_chat(line, closes_for_person, closes_for_script, ana):
-    for mode, closes in [(Mode.TERMINAL, closes_for_person), (Mode.SCRIPT, closes_for_script)]:
+def test_only_a_failed_choice_of_conversation_closes_the_chat(line, closes, ana):
+    for mode in (Mode.TERMINAL, Mode.SCRIPT):
         ana.mode = mode
         enter(ana, "/join geral", line)
         assert ana.open_conversation == ("" if closes else "geral"), mode
@@ -128,14 +136,15 @@ def test_failed_join_of_the_open_conversation_keeps_it_open(ana, chat):
     assert ana.open_conversation == "geral"
 
 
-def test_script_is_never_asked(ana, chat):
-    ana.mode = Mode.PAGE
-    assert [outcome_of(ana, chat, line) for line in ("/jion @bia", "msg bia oi", "oi")] == [".", "P", "P"]
+def test_script_is_never_asked_and_an_unknown_command_closes_its_conversation(ana, chat):
+    ana.mode = Mode.SCRIPT
+    assert [outcome_of(ana, chat, line) for line in ("msg bia oi", "/jion", "segredo", "/join nova")] == [*"PCC."]
+    assert ana.open_conversation == "nova"
 
 
 def test_question_does_not_repeat_a_mistyped_login(ana):
     enter(ana, "/vote 2")
-    text = destination_question(ana, parse("oi"), f"login ana {new_code()}", is_confirmed=False).text
+    text = destination_question(ana, parse("oi"), f"login ana {new_code()}", send=None).text
     assert text.startswith("You are still in geral")
 
 

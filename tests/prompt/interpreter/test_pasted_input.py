@@ -198,15 +198,12 @@ def test_typed_user_and_channel_names_are_matched_case_insensitively(lines, dest
     ("mode", "lines"),
     [
         (Mode.TERMINAL, ["/jion @bia", "/join geral"]),
-        (Mode.TERMINAL, ["/stauts"]),
         (Mode.TERMINAL, ["/join"]),
         (Mode.TERMINAL, ["/message nobody hello"]),
-        (Mode.SCRIPT, ["/jion @bia"]),
+        (Mode.SCRIPT, ["/jion @bia", "/join geral"]),
     ],
 )
-def test_message_is_not_blocked_after_a_successful_join_or_a_harmless_typo_or_in_a_script(
-    mode, lines, gate, session, chat
-):
+def test_message_is_not_blocked_after_a_successful_join_or_a_known_command_that_fails(mode, lines, gate, session, chat):
     session.mode = mode
     for line in (*lines, "oi"):
         enter(gate, session, line)

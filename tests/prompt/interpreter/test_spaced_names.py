@@ -4,11 +4,11 @@ import random
 
 import pytest
 
-from coreto.client.errors import RefusedError, TimedOutError
+from coreto.client.errors import TimedOutError
 from coreto.output.results import Done
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.execute import execute
-from coreto.prompt.session import ChatSession
+from coreto.prompt.session import ChatSession, Mode
 from tests.prompt.conftest import FakeChat
 
 WORDS = ("Bia", "bia", "Souza", "Lima", "José", "Jose", "2")
@@ -18,7 +18,7 @@ def prompt_with(*users, is_person=True):
     session = ChatSession(FakeChat(rooms={"geral": []}))
     execute(session, "/login ana")
     execute(session, "/join geral")
-    session.name_dialogue.is_with_person = is_person
+    session.mode = Mode.LINE_MODE if is_person else Mode.SCRIPT
     session.chat.people += users  # after the login, so the prompt has not seen them
     return session
 
@@ -79,16 +79,12 @@ def test_history_command_accepts_a_name_with_spaces_followed_by_a_count():
     assert [message.message for message in execute(session, "/history @Bia Souza 1").messages] == ["dois"]
 
 
-def test_script_with_an_ambiguous_recipient_uses_the_first_word_and_logs_a_warning(caplog):
-    session = prompt_with("Bia", "Bia Souza", is_person=False)
-    execute(session, "/message Bia Souza oi")
-    assert delivered(session) == [("Bia", "Souza oi")]
-    assert 'write "Bia Souza"' in caplog.text
-
-
-def test_unknown_user_error_in_a_script_suggests_quoting_the_full_name():
-    with pytest.raises(RefusedError, match=r"no user 'Bia'.*write \"Bia Souza\""):
-        execute(prompt_with("Bia Souza", is_person=False), "/message Bia Souza oi")
+@pytest.mark.parametrize("users", [["Bia", "Bia Souza"], ["Bia Souza"]])
+def test_script_must_quote_a_name_if_one_with_spaces_fits(users):
+    session = prompt_with(*users, is_person=False)
+    with pytest.raises(UsageError, match=r'double quotes.*"Bia Souza"'):
+        execute(session, "/message Bia Souza oi")
+    assert delivered(session) == []
 
 
 @pytest.mark.parametrize("code", ["kfm7 pqa3 zzt9 wec4", "kfm7pqa3zzt9wec4", "kfm7-pqa3-zzt9-we4", "kfn-pqa-zzt-wec"])
@@ -96,7 +92,7 @@ def test_login_without_its_slash_is_published_only_after_confirmation(code):
     session = prompt_with()
     line = f"login ana {code}"
     assert "looks like a login" in execute(session, line).text
-    assert session.name_dialogue.hides(line)
+    assert session.hides(line)
     assert delivered(session) == []
     execute(session, "yes")
     execute(session, "login is slow today")

@@ -11,12 +11,13 @@ from prompt_toolkit.input import create_pipe_input
 
 from coreto.client import RefusedError
 from coreto.client.chat import NetworkChat
+from coreto.client.errors import UnreachableError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.net.owner_secret import OwnerSecret
 from coreto.output.render import render
 from coreto.prompt.chat.saved_users import FileMemory
 from coreto.prompt.interpreter.execute import execute
-from coreto.prompt.names import saved_codes
+from coreto.prompt.names import protection, saved_codes
 from coreto.prompt.names.saved_codes import SavedCodes
 from coreto.prompt.session import ChatSession
 from coreto.wire.name_codes import code_in, new_code
@@ -52,7 +53,6 @@ def terminal(cluster, tmp_path):
         session = ChatSession(stack.enter_context(connect(cluster, machine)), interactive=True)
         home = tmp_path / f"home{machine}"
         session.memory, session.start_channel = stack.enter_context(closing(FileMemory(home / address))), ""
-        session.name_dialogue.is_with_person = True
         if not machine:
             session.attach(ControlClient(cluster.folder.control))
         keys = stack.enter_context(create_pipe_input())
@@ -73,7 +73,7 @@ def answer(person, line, expected):
 def prof(terminal):
     person = terminal("prof")
     person.sees("You are in geral")
-    assert not person.session.name_dialogue.banner, "the demo on one laptop asks nothing"
+    assert not person.session.banner, "the demo on one laptop asks nothing"
     answer(person, "/invite", QUESTION)
     answer(person, "", "The name prof is protected.")
     return person
@@ -117,6 +117,44 @@ def test_teacher_can_mute_an_author_issue_a_name_code_and_unprotect_a_name(prof,
     answer(prof, "/class free bia", "Anybody can take the name bia")
     bia.sees("The name 'bia' is no longer protected")
     assert not code_in(prof.screen.text() + bia.screen.text())
+
+
+@pytest.fixture
+def reachable(monkeypatch):
+    """Let the prompts take the cluster on loopback for one on the network."""
+    monkeypatch.setattr(protection, "is_network_address", lambda address: True)
+
+
+def test_login_to_a_reachable_cluster_protects_a_student_and_asks_the_teacher(reachable, terminal):
+    bia = terminal("bia", "10.0.0.1")
+    assert code_in(bia.sees("Enter hides it")) == bia.session.memory.code_of("bia")
+    prof = terminal("prof")
+    prof.sees(QUESTION)
+    assert prof.session.chat.protected_names() == ["bia"]
+    answer(prof, "bom dia", "[the teacher] ✓ <prof> bom dia")
+    assert prof.session.chat.protected_names() == ["bia", "prof"]
+
+
+def test_student_is_not_locked_out_if_the_reply_to_the_protection_is_lost(reachable, terminal, monkeypatch):
+    def lose_reply(chat, user, code):
+        monkeypatch.setattr(NetworkChat, "protect", protect)
+        protect(chat, user, code)
+        chat.codes.forget(user)
+        raise UnreachableError("No reply.", "unknown")
+
+    protect = NetworkChat.protect
+    monkeypatch.setattr(NetworkChat, "protect", lose_reply)
+    terminal("bia", "10.0.0.1").sees("Your name is protected")
+
+
+def test_student_at_the_limit_of_names_is_let_in_and_told(reachable, terminal, cluster):
+    with connect(cluster, "10.0.0.1") as classmates:
+        for letter in "abcdefghjk":
+            classmates.protect(f"aluno-{letter}")
+    bia = terminal("bia", "10.0.0.1")
+    bia.sees("Your name is not protected")
+    answer(bia, "oi", "<bia> oi")
+    assert not bia.session.memory.has_code("bia")
 
 
 def test_script_protects_a_name_only_on_request_and_can_log_in_with_its_code(cluster):

@@ -178,7 +178,7 @@ def test_line_mode_does_not_import_prompt_toolkit():
 def test_every_line_of_output_is_json_if_the_json_flag_is_set(run, chat, message):
     chat.topics.add("geral")
     chat.before_history = lambda: chat.deliver(message("geral", "bia", "oi \u202e", 1))
-    status, output, errors = run("/join geral\n/users\n/joim\noi\n/quit\n", user="ana", as_data=True)
+    status, output, errors = run("/join geral\n/users\noi\n/joim\n/quit\n", user="ana", as_data=True)
     lines = [json.loads(line) for line in output.splitlines()]
     assert (status, errors) == (2, "")
     assert "\u202e" not in output
@@ -187,8 +187,8 @@ def test_every_line_of_output_is_json_if_the_json_flag_is_set(run, chat, message
         {"done"},
         {"message"},
         {"title", "rows"},
-        {"error", "status"},
         {"done", "message"},
+        {"error", "status"},
         {"leave"},
     ]
     assert lines[2]["message"]["user"] == "bia"
@@ -238,7 +238,8 @@ class Shown(io.StringIO):
         return True
 
 
-def test_returning_user_is_logged_in_without_typing(chat, tmp_path):
+@pytest.mark.parametrize("resumes_user", [True, False], ids=["up", "chat"])
+def test_only_coreto_up_logs_a_returning_user_in_without_typing(chat, tmp_path, resumes_user):
     shown = []
     for typed in (["ana\n", "/quit\n"], ["/quit\n"]):
         keys, stdout, stderr = Typed(), Shown(), Shown()
@@ -252,6 +253,7 @@ def test_returning_user_is_logged_in_without_typing(chat, tmp_path):
                 stderr=stderr,
                 user=None,
                 memory=memory,
+                resumes_user=resumes_user,
                 welcome=[],
                 if_empty="",
                 history_file=None,
@@ -262,8 +264,9 @@ def test_returning_user_is_logged_in_without_typing(chat, tmp_path):
         chat.publish("bia", "geral", "oi, ana")
     assert shown[0][0].endswith("You are in geral, where nobody has written yet.\n")
     assert shown[0][1] == "Your name?\n"
-    assert shown[1][0].startswith("Welcome back, ana. While you were away: geral 1 (mentions: 1). You are in geral.")
-    assert shown[1][1] == ""
+    greeting = "Welcome back, ana. While you were away: geral 1 (mentions: 1). You are in geral."
+    assert shown[1][0].startswith(greeting) == resumes_user
+    assert shown[1][1] == ("" if resumes_user else "Your name?\n")
 
 
 @pytest.mark.parametrize("is_person", [True, False])

@@ -13,6 +13,7 @@ from coreto.prompt.run import run_prompt
 from coreto.prompt.screen import screen_reader
 from coreto.prompt.screen.line_mode import LineMode
 from coreto.prompt.screen.screen_reader import prefers_plain
+from coreto.prompt.session import Mode
 
 pytestmark = pytest.mark.processes
 
@@ -51,7 +52,7 @@ def test_user_without_a_screen_reader_is_not_asked_about_plain_mode(tmp_path, mo
 
 
 def test_plain_mode_is_remembered_until_it_is_turned_off(session, tmp_path):
-    session.plain_file, session.interactive = tmp_path / "plain", True
+    session.plain_file, session.mode = tmp_path / "plain", Mode.TERMINAL
     result = execute(session, "/plain")
     assert isinstance(result, Leave)
     assert result.follow == "plain"
@@ -81,11 +82,11 @@ def test_up_command_restarts_a_closed_cluster_with_the_same_data(chat, control, 
 
 
 def test_basic_terminal_warns_that_the_name_code_remains_visible(session):
-    session.name_dialogue.is_with_person = True
+    session.mode = Mode.LINE_MODE
     session.control = None
     for line in ("/login ana", "/protect", "/protect"):
         execute(session, line)
-    assert session.name_dialogue.banner.endswith("(it stays on this screen)")
+    assert session.banner.endswith("(it stays on this screen)")
     assert execute(session, "").text.startswith("The code is still visible")
 
 

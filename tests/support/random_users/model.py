@@ -2,6 +2,7 @@
 
 Every text has a unique *marker*, such as `T12x`. A conversation is known by its first name, whatever it is renamed to.
 
+private      a text typed for a person is never stored in a channel
 destination  a text is stored only in the conversation that its author last chose, and only once
 sent         ordinary chatting is stored without a question
 kept         a text is stored, or its author can still find it
@@ -25,13 +26,20 @@ from tests.support.waiting import wait_until
 MARKER = re.compile(r"T\d+x")
 CHANNELS = ("red", "blue")
 CONVERSATIONS = ("geral", *CHANNELS, "@bia")
-SLIPS = {"typo": "/jion @bia", "nobody": "/join @nobody", "slash": "join @bia", "textless": "/message bia"}
-"""Failed attempts to open a conversation."""
-HOLDING_SLIPS = ("typo", "slash")
-"""These leave the conversation open, and a successful /message lets text go there again."""
+SLIPS = {
+    "typo": "/jion @bia",
+    "bare": "/bia",
+    "slash": "join @bia",
+    "nobody": "/join @nobody",
+    "misspelled": "/join Bai",
+    "textless": "/message bia",
+}
+"""Failed attempts to open a direct chat."""
+HOLDING_SLIPS = ("typo", "bare", "slash")
+"""These leave the conversation open, but hold its text back."""
 NEWS_SECONDS = 15
 """Maximum wait for a screen to show what somebody else has done."""
-TYPOS = {"command": "/kil s1", "receiver": "/message nobody hello"}
+TYPOS = {"command": "/history nowhere x y", "receiver": "/message nobody hello"}
 """Mistakes that choose nothing."""
 
 
@@ -159,8 +167,6 @@ class Lesson:
         marker = self._marker("@bia")
         self._command(f"/message Bia {marker}")
         self.unseen -= set(self.arrivals["@bia"])  # at the prompt, a reply marks them as read
-        if not (self.muted and self.is_online):
-            self.chosen = self.chosen or self.held_in
         self._expect_stored(marker, must=True)
 
     # The user leaves and returns.
@@ -316,6 +322,8 @@ class Lesson:
         for conversation, markers in self._stored().items():
             for marker in markers:
                 meant = self.meant[marker]
+                is_for_person = meant in ("@bia", None)  # None: typed after a slip
+                require(conversation == "@bia" or not is_for_person, "private", f"{marker} is in {conversation}")
                 require(meant == conversation, "destination", f"{marker} was meant for {meant}, not {conversation}")
                 require(markers.count(marker) == 1, "destination", f"{marker} is stored twice")
 

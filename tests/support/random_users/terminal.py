@@ -163,7 +163,6 @@ class Terminal:
         session = ChatSession(self._window.enter_context(closing(chat)), interactive=True)
         session.memory = self._window.enter_context(closing(FileMemory(home / "address")))
         session.start_channel = ""
-        session.name_dialogue.is_with_person = True
         logins = [f"/login {user}"] if (user := session.memory.latest()) else []
         keys = self._window.enter_context(create_pipe_input())
         self.person = Person(keys, Screen(200), session, *logins, history_file=home / "history")

@@ -245,7 +245,8 @@ class FindRequest(ChatRequest):
 def find_conversation(tab: TabSession, request: FindRequest) -> JsonObject:
     client = tab.chat.background
     new_name = "" if request.place.startswith("@") else client.renamed_channels().get(request.place)
-    return {"place": new_name or existing_conversation(client, request.place)}
+    place = new_name or existing_conversation(client, request.place)
+    return {"place": place, "is_new_channel": not place.startswith("@") and place not in client.channels()}
 
 
 class SearchRequest(ChatRequest):

@@ -17,7 +17,6 @@ from coreto.core.health.assess import assess
 from coreto.core.health.state import ClusterState
 from coreto.net.threads import ThreadGroup
 from coreto.page.chat.tab_connections import ONLINE_SECONDS, TabSessions
-from coreto.prompt.interpreter.destination_doubt import server_names
 
 POLL_SECONDS = 2.0
 """Seconds between two polls of the cluster, while a browser is connected."""
@@ -68,8 +67,6 @@ class SharedState:
         """The cluster and the log index at which `hidden` was read."""
         self.delivered: dict[str, int] = {}
         """How far each user's browser has received the public messages, for the Lamport tab."""
-        self.servers: tuple[str, ...] = ()
-        """The names of the cluster's servers."""
         self._visible_users: set[str] | None = None
         """While the class is closed: the users who may be shown as being here."""
         self.texts: list[dict[str, Any]] = []
@@ -117,7 +114,6 @@ class SharedState:
         if cluster is None:
             self._poll_requested.set()
             return None
-        self.servers = server_names(cluster)
         is_settling = cluster.condition == "electing" or (cluster.writes == "refused" and not cluster.is_refusing)
         self._pause = UNSETTLED_POLL_SECONDS if is_settling else POLL_SECONDS
         health = {"health": _health(cluster), "condition": cluster.condition}

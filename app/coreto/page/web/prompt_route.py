@@ -29,6 +29,7 @@ from coreto.prompt.interfaces import ChatConnection
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.interpreter.execution_lanes import Lanes
 from coreto.prompt.interpreter.parse import parse
+from coreto.prompt.question import YES
 from coreto.prompt.session import ChatSession, Mode
 from coreto.texts import _, speaking
 
@@ -84,7 +85,7 @@ class TabPrompts:
         that is sent again with the same number is executed only once.
 
         A result also contains the `user` and the open conversation (`place`). If the command has asked for a
-        confirmation, `confirm` is the line that a yes would execute.
+        confirmation, `confirm` is the line that answers yes.
         """
         prompt = self._prompts.get(tab)
         if prompt is None:
@@ -115,7 +116,7 @@ class TabPrompts:
                 answer = {**data_of(result), "user": session.user, "place": session.open_conversation}
                 if isinstance(result, Rows | Facts | Drawing):
                     answer |= {"sentences": screen_reader_lines(result), "table": table_of(result)}
-                return answer | ({"confirm": session.pending_command} if session.pending_command else {})
+                return answer | ({"confirm": YES[0]} if session.question else {})
             except TabPromptError as error:
                 return error_data(error, REFUSED)
             except FAILURES as error:

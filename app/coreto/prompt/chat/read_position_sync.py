@@ -114,6 +114,7 @@ class ReadPositionSync:
         for conversation in reversed(joined):
             if conversation not in self._joined or self._was_opened(conversation, joined):
                 join_changes[conversation] = True
+        awaiting_news = set()
         # One request for each conversation in either dict. `read=0` and `joined=None` leave that part as it is.
         for conversation in dict.fromkeys([*read_positions, *join_changes]):
             try:
@@ -123,8 +124,13 @@ class ReadPositionSync:
             except RefusedError as refusal:
                 if not refusal.rule.endswith("_unknown"):  # skip a conversation that was removed
                     raise
+                # A joined channel may only have been renamed. Its changes stay unsent until the subscription brings
+                # that news, and then go out under the new name.
+                if refusal.rule == "channel_unknown" and conversation in joined:
+                    awaiting_news.add(conversation)
+                    read_positions.pop(conversation, None)
         self._unread_counts.mark_stored(read_positions)
-        self._joined = joined
+        self._joined = tuple(conversation for conversation in joined if conversation not in awaiting_news)
 
     def _was_opened(self, conversation: str, joined: tuple[str, ...]) -> bool:
         """Whether the user has switched to this conversation since the last synchronization."""

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from coreto.output.results import Done
+from coreto.prompt.question import ask_to_confirm
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 
@@ -15,20 +18,10 @@ def is_disk_needed(session: ChatSession, name: str) -> bool:
     return 2 * sum(voter.has_data for other, voter in voters.items() if other != name) <= len(voters)
 
 
-def ask_before_blanking(session: ChatSession, name: str, line: str) -> Done | None:
-    """Return the question for a person at a terminal, who confirms `line` with yes. Return None if that person has
-    confirmed it already, or if nobody could answer."""
-    dialogue = session.name_dialogue
-    is_confirmed = dialogue.command_to_confirm == line
-    dialogue.command_to_confirm = ""
-    if is_confirmed or not dialogue.is_with_person:
-        return None
-    session.pending_command = line
-    dialogue.command_to_confirm = line
-    return Done(
-        _(
-            "{name} may have the only copy of some acknowledged messages: too few other voters are responding with "
-            "their data intact. Wiping its disk may stop the chat for good. Type yes to wipe it anyway.",
-            name=name,
-        )
+def ask_before_blanking(session: ChatSession, name: str, wipe: Callable[[], Done]) -> Done:
+    question = _(
+        "{name} may have the only copy of some acknowledged messages: too few other voters are responding with "
+        "their data intact. Wiping its disk may stop the chat for good. Type yes to wipe it anyway.",
+        name=name,
     )
+    return ask_to_confirm(session, question, wipe, line=f"/restart {name} --blank-disk")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from coreto.core.health.state import VoterState
 from coreto.prompt.cluster.absent_voters import absent_voter_text
-from coreto.prompt.cluster.state import stop_text, view_of
+from coreto.prompt.cluster.state import stop_text
 from coreto.prompt.errors import ChatError
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
@@ -45,7 +45,7 @@ def explain_role(session: ChatSession, name: str) -> tuple[str, Chain]:
     journal = session.need_journal()
     session.check_cluster()
     faults = journal.in_force()
-    view = view_of(session.watcher.state_with(faults))
+    view = session.watcher.view_with(faults)
     state = view.state.state_of(name)
     is_running = state in ("alive", "cut_off")
     chain = history_of(journal.events(), name, is_running=is_running, runs_here=name in faults.local_names)

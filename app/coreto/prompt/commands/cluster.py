@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -50,6 +51,7 @@ from coreto.prompt.cluster.tables import (
 )
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.command_definition import BY_NAME, QUOTES, command, placeholder, whole_number
+from coreto.prompt.question import ask_to_confirm
 from coreto.prompt.session import ChatSession
 from coreto.prompt.written_files import write_file
 from coreto.texts import N_, _, plural
@@ -164,7 +166,7 @@ def _status_reply(session: ChatSession) -> dict[str, Any]:
 
 def _health_now(session: ChatSession) -> Health:
     """Check the cluster. Where no server answers, a script gets an error, and a person the last known voters."""
-    if session.is_watched:
+    if session.is_at_terminal:
         try:
             return check_health(session)
         except UnreachableError:
@@ -207,12 +209,13 @@ def _promote(session: ChatSession, server: str, now: str = "") -> Done:
     if session.control is not None:
         # A server that was stopped when it lost its vote must run again first.
         session.control.wake(server)
-    if session.interactive and not now:
+    if session.can_ask and not now:
         name, members = session.chat.find_member(server)
         future_voters = tuple(dict.fromkeys((*members.voters, name)))
         if name not in members.voters and (risk := risk_of(future_voters, members)):
-            session.pending_command = f'/promote "{name}" now'
-            return Done(" ".join([risk, _("Type yes to let {name} vote.", name=name)]))
+            question = " ".join([risk, _("Type yes to let {name} vote.", name=name)])
+            promote = partial(_promote, session, name, "now")
+            return ask_to_confirm(session, question, promote, line=f'/promote "{name}"')
     name, members = session.chat.promote(server)
     _advise_spare_key(session, members)
     return promotion_result(name, members, knows_risk=bool(now))
@@ -221,9 +224,7 @@ def _promote(session: ChatSession, server: str, now: str = "") -> Done:
 def _advise_spare_key(session: ChatSession, members: Members) -> None:
     """If the cluster could go on without this machine, advise the teacher to keep the command for a take-over."""
     if session.control is not None and members.has_all_voters and may_fail(members.machines(members.voters)):
-        session.notices.add(
-            _("The lab can survive losing this machine: type /invite teacher, and save the command it shows.")
-        )
+        session.notices.add(_("The lab can survive losing this machine: type /invite teacher, and save what it shows."))
 
 
 @command(

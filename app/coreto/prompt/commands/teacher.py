@@ -167,7 +167,7 @@ def _bots_request(session: ChatSession, count_text: str) -> Bots:
 def _set_closed(session: ChatSession, *, is_closed: bool) -> None:
     session.notices.expect_class(is_closed=is_closed)
     session.chat.moderate("close" if is_closed else "open")
-    if session.is_watched:
+    if session.is_at_terminal:
         session.check_cluster()  # for the status line
 
 

@@ -27,7 +27,7 @@ import math
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
 from functools import partial
 from typing import Any, TypeVar, get_args
@@ -87,8 +87,6 @@ class Lanes:
         self._on_overtake = on_overtake
         self.on_abandon: Callable[[int], None] | None = None
         """Called with the number of lines that a /logout has cancelled. If None, as in a script, /logout waits."""
-        self.server_names: Callable[[], Collection[str]] = tuple
-        """Returns the cluster's servers. A typo such as `/resme s1` gets its error without waiting for the chat."""
         # `here` has a spare thread for each fault that is handed over. Its lines still begin one by one, because each
         # waits for its turn in `_run_in_order`.
         self._executors = {
@@ -105,7 +103,7 @@ class Lanes:
 
     def submit(self, line: str, run: Callable[[], Outcome]) -> Future[Outcome]:
         """Execute a line with `run`, after the lines that were submitted before it."""
-        lane = lane_of(line, self.server_names())
+        lane = lane_of(line)
         is_urgent_line = is_urgent(line)
         is_hurried_logout = self.on_abandon is not None and is_logout(line)
         if is_hurried_logout:

@@ -11,7 +11,7 @@ from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.interpreter.parse import command_of, is_command, lane_of, parse
 from coreto.prompt.interpreter.pasted_input import as_single_input, kind_of, list_items, may_continue, separate
 from coreto.prompt.names.dialogue import without_codes
-from coreto.prompt.names.protection import NO
+from coreto.prompt.question import NO
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 from coreto.texts.user_text import excerpt

@@ -1,25 +1,23 @@
-"""Asks which user an ambiguous line refers to or, in a script, prints a warning.
+"""Asks which user an ambiguous line refers to or, in a script, refuses the line.
 
 `/message Bia Souza oi` may be for Bia or for Bia Souza. Each such meaning is a *reading* (see `spaced_names`).
 
-A script cannot answer, and must not change its meaning when somebody new logs in. In scripts, an unquoted name
-therefore ends at the first space.
+A script cannot answer, and must never write to somebody else because a new user has logged in. In scripts, a name
+with spaces therefore needs quotes, and so does a name that a longer one begins with.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
-from coreto.client.errors import ClientError, GivenUpError
-from coreto.output.results import Done
-from coreto.prompt.errors import ChatError
+from coreto.output.results import Done, Result
+from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.command_definition import Reading
 from coreto.prompt.interpreter.parse import is_command
 from coreto.prompt.interpreter.spaced_names import unquoted_name_in
-from coreto.prompt.names.protection import NO, YES
+from coreto.prompt.question import NO, Question, answer_in
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
-from coreto.wire.names import comparable
 
 
 def readings_of(session: ChatSession, line: str) -> list[Reading]:
@@ -29,49 +27,29 @@ def readings_of(session: ChatSession, line: str) -> list[Reading]:
     return name.readings(session.chat.users()) if name and session.user else []
 
 
-def ask_which(session: ChatSession, readings: Sequence[Reading]) -> Done:
-    session.offered_readings = readings
-    return Done(_question(readings))
+def ask_which(session: ChatSession, readings: Sequence[Reading], run: Callable[[Reading], Result]) -> Done:
+    """Ask for one of the readings, and `run` it."""
 
+    def take_answer(line: str) -> Result | None:
+        if is_command(line):
+            name = readings[0].command.name
+            session.notices.add(_("/{name} was not run, because you did not choose anyone.", name=name))
+            return None
+        if answer_in(line) in NO:
+            return Done(_("Nothing was sent or changed."))
+        if reading := by_answer.get(line.strip()):
+            return run(reading)
+        session.question = question  # a mistyped answer must not be published
+        raise ChatError(question.text)
 
-def take_answer(session: ChatSession, line: str) -> Reading | Done | None:
-    """Return the reading that a line chooses, or `Done` if it cancels. Return None if the line is to be executed.
-
-    Raise `ChatError` for any other text: a mistyped answer must not be published.
-    """
-    readings = session.offered_readings
-    if not readings:
-        return None
-    session.offered_readings = ()
-    if is_command(line):
-        session.notices.add(_("/{name} was not run, because you did not choose anyone.", name=readings[0].command.name))
-        return None
-    answer = line.strip()
     by_answer = {reading.user: reading for reading in readings}
     by_answer |= {str(number): reading for number, reading in enumerate(readings, 1)}
-    if comparable(answer) in NO:
-        return Done(_("Nothing was sent or changed."))
-    if answer in by_answer:
-        return by_answer[answer]
-    if len(readings) == 1 and comparable(answer) in YES:
-        return readings[0]
-    session.offered_readings = readings
-    raise ChatError(_question(readings))
-
-
-def _question(readings: Sequence[Reading]) -> str:
     choices = (_("{number} for {user}", number=number, user=reading.user) for number, reading in enumerate(readings, 1))
-    return _("Who do you mean? Type {choices}, or no to cancel.", choices=", ".join(choices))
+    text = _("Who do you mean? Type {choices}, or no to cancel.", choices=", ".join(choices))
+    question = session.question = Question(text, take_answer)
+    return Done(text)
 
 
-def longer_name_hint(session: ChatSession, line: str) -> str:
-    """Return how to name the user whose name with spaces fits a script's line, or an empty string if there is none."""
-    try:
-        readings = readings_of(session, line)
-    except GivenUpError:
-        raise
-    except ClientError:
-        return ""
-    if not readings:
-        return ""
-    return _('In a script, a name ends at the first space. If you mean {user}, write "{user}".', user=readings[-1].user)
+def unquoted_name_error(readings: Sequence[Reading]) -> UsageError:
+    names = ", ".join(f'"{reading.user}"' for reading in readings)
+    return UsageError(_("In a script, put the name in double quotes, so that its end is clear: {names}.", names=names))

@@ -18,8 +18,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from coreto.store.files import is_on_own_disk as is_on_own_disk  # noqa: PLC0414 -- part of this module's interface
-from coreto.store.files import make_folder, write_whole
+from coreto.store.files import is_on_own_disk, make_folder, write_whole
 from coreto.wire.name_codes import code_in
 
 FILE_CHARACTERS_MAX = 256

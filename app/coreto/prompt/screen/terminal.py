@@ -47,7 +47,6 @@ from coreto.output.results import Leave, Result, Sent, for_person
 from coreto.output.styles import STYLES
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.completion import is_offered
-from coreto.prompt.interpreter.destination_doubt import server_names
 from coreto.prompt.interpreter.execute import unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import Lanes
 from coreto.prompt.interpreter.input_gate import Batch, InputGate
@@ -104,7 +103,7 @@ class TerminalPrompt:
         self._session = session
         self._input = terminal_input
         self._output = terminal_output
-        self._history = PersonalHistory(typed_history(history_file, session.notices.add), session.name_dialogue.hides)
+        self._history = PersonalHistory(typed_history(history_file, session.notices.add), session.hides)
         self._gate = InputGate(session)
         self._color_depth = ColorDepth.DEPTH_1_BIT if no_color else None
         self._style = Style.from_dict(STYLES)
@@ -120,7 +119,6 @@ class TerminalPrompt:
         self._queues = Lanes()
         """Runs the lines in four queues: "chat", "cluster" (commands about the cluster), "here" (commands that need no
         server, faults among them) and "leave" (/quit)."""
-        self._queues.server_names = lambda: server_names(session.cluster.state)
         self._queues.on_abandon = session.on_abandon
         # `control` injects faults. When the supervisor has accepted one, a line such as /heal may overtake it.
         if session.control is not None:
@@ -221,7 +219,7 @@ class TerminalPrompt:
                 self._write_sentences("warning", notice)
             batch = Batch(self._session)
             for part in lines:
-                if bare(part) or self._session.name_dialogue.banner:  # Enter alone answers a banner
+                if bare(part) or self._session.banner:  # Enter alone answers a banner
                     self._submit(part, batch)
 
     def _submit(self, line: str, batch: Batch | None = None, *, is_shown: bool = True) -> None:
@@ -429,7 +427,7 @@ class TerminalPrompt:
             auto_suggest=EarlierCommands(),
             complete_while_typing=Condition(lambda: is_offered(prompt.default_buffer.document.text_before_cursor)),
             history=self._history,
-            is_password=Condition(lambda: self._session.name_dialogue.hides(prompt.default_buffer.text)),
+            is_password=Condition(lambda: self._session.hides(prompt.default_buffer.text)),
             key_bindings=key_bindings(self._cancel_commands, self._cancel_question, line_feeds),
             color_depth=self._color_depth,
             style=self._style,
@@ -458,13 +456,13 @@ class TerminalPrompt:
         columns = self._columns()
         text = status_line(self._session, columns - 1, waiting=self._queues.waiting())
         fragments = [(style, f"{row}\n") for row in _status_rows(text, columns)]
-        for banner in (self._gate.question or self._session.name_dialogue.banner).splitlines():
+        for banner in (self._gate.question or self._session.banner).splitlines():
             fragments += [("class:warning", f"{line}\n") for line in wrap_text(visible(banner), columns)]
         fragments.append(("class:question", self._input_label()))
         return FormattedText(fragments)
 
     def _input_label(self) -> str:
-        if self._session.name_dialogue.awaits_code_of:
+        if self._session.awaits_secret:
             return _("Code?") + " "
         if self._session.asks_name and not self._session.user and not self._queues.is_busy("chat"):
             return _("Your name?") + " "

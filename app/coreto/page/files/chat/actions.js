@@ -11,20 +11,35 @@ import { EVERYTHING, HOME } from "./talk.js";
 const IGNORED_MAX = 100; // as many as a request may name
 const SAVED_MAX = 200_000; // messages in a saved file
 
-/** The existing conversation that a typed name means, or else the name itself. @param {Talk} talk @param {string} place @returns {Promise<import("./types.js").Failure & { place: string }>} */
+/** The existing conversation that a typed name means, or else the name itself. @param {Talk} talk @param {string} place @returns {Promise<import("./types.js").Failure & { place: string, is_new_channel?: boolean }>} */
 export const find = async (talk, place) => (talk.conversations.all.has(place) ? { place } : talk.attempt("find", { place }));
 
-/** Open a conversation, whatever the case of its name, unless `isExact`. A channel that does not exist is created. @param {Talk} talk @param {string} typed */
-export function join(talk, typed, isExact = false) {
+/**
+ * Open a conversation, whatever the case of its name, unless `isExact`. A channel that does not exist is created if
+ * `isExact`, and otherwise only after a yes: the name may be a mistyped person's, and the next text private.
+ * @param {Talk} talk @param {string} typed @returns {Promise<boolean>}
+ */
+export async function join(talk, typed, isExact = false) {
   const name = typed.trim().replace(/^#/, "");
   if (talk.conversations.all.has(name)) return talk.open(name);
-  return talk.open(name, async () => {
-    const { place = "" } = isExact ? { place: name } : await find(talk, name);
-    if (!place || place !== name || isDirect(place) || talk.lobby.channels.includes(place)) return place;
-    const { error, rule, channel = place } = await talk.attempt("channel", { channel: place, change: "create" });
-    if (rule === "name_is_user") return `@${place}`;
+  const { user } = talk;
+  let isMissing = false;
+  const isOpen = await talk.open(name, async () => {
+    if (!isExact) {
+      const found = await find(talk, name);
+      isMissing = Boolean(found.is_new_channel);
+      return isMissing ? "" : (found.place ?? "");
+    }
+    if (isDirect(name) || talk.lobby.channels.includes(name)) return name;
+    const { error, rule, channel = name } = await talk.attempt("channel", { channel: name, change: "create" });
+    if (rule === "name_is_user") return `@${name}`;
     return !error || rule === "channel_exists" ? channel : "";
   });
+  if (isMissing && talk.user === user && !talk.place) {
+    const act = () => talk.touch(() => join(talk, name, true));
+    talk.change({ sheet: { kind: "confirm", question: chatTexts().reallyCreate(name), act } });
+  }
+  return isOpen;
 }
 
 /** @param {Talk} talk @param {string} place */
