@@ -22,6 +22,7 @@ from coreto.tools.check.system.record import encode_record, read_record
 from coreto.tools.check.system.report import judge
 from tests.tools.check.broken_clients import BROKEN
 from tests.tools.check.recordings import judged
+from tests.tools.check.system.results import results_by_rule
 
 FILES = Path(__file__).parent / "files"
 RECORD = FILES / "system-4b4d2ac1.record"
@@ -140,7 +141,7 @@ def test_checker_recording_from_an_old_release_is_read_without_data_loss(path):
 @pytest.mark.parametrize("path", sorted(FILES.glob("system-*.record")), ids=lambda path: path.name)
 def test_checker_verdicts_for_a_saved_recording_are_unchanged(path):
     frozen = {rule: result for result, rules in VERDICTS[path.name].items() for rule in rules.split()}
-    assert judge(read_record(path)).results() == frozen
+    assert results_by_rule(judge(read_record(path))) == frozen
 
 
 @pytest.mark.parametrize("value", [{}, {"rules": [{"rule": 1}]}])

@@ -36,8 +36,7 @@ def grade(*arguments):
     status = simulate(*arguments, "--gradescope", "out.json")
     results = json.loads(Path("out.json").read_text("utf-8"))
     scores = [test.get("score") for test in results["tests"]]
-    total = None if "get different results" in results["tests"][0]["output"] else sum(filter(None, scores))
-    assert (results["score"], "output" in results) == (total, None in scores)
+    assert (results["score"], "output" in results) == (sum(filter(None, scores)), None in scores)
     return status, *outcomes(), scores
 
 

@@ -68,7 +68,7 @@ def act(exchange, name):
     return exchange.actions(name)[0]
 
 
-def with_act(exchange, name, **words):
+def with_act(exchange, name, /, **words):
     """The record with other words in the acts of this name."""
 
     def change(happening):

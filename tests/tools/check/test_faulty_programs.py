@@ -12,6 +12,7 @@ pytestmark = SLOW
 
 FAULTY = (
     Student("server", "no-heartbeats", {"S7": "heartbeat"}, "S2 S7 S8"),
+    Student("server", "wrong-sign", {"S8": "clock-sync"}, "S8"),
     Student("server", "never-asks-the-time", {"S8": "clock-sync"}, "S7 S8"),
     Student("server", "asks-the-reference", {"S8": "clock-sync"}, "S7 S8"),
     Student("server", "everybody-coordinates", {"S9": "election"}, "S7 S9"),
@@ -47,6 +48,7 @@ PROPOSALS = {
 }
 IN_CI = (
     "server-wants-name-2025-None",
+    "server-wrong-sign-2025-None",
     "client-wants-sucesso-2025-None",
     "client-json-2025-None",
     "reference-lists-twice-2025-None",

@@ -1,4 +1,4 @@
-"""Programs that differ from ours in ways that the assignment allows: no rule says `wrong`, and each has a verdict."""
+"""Programs that differ from ours as the assignment allows: none is `wrong`, and few rules are left open."""
 
 import pytest
 
@@ -14,7 +14,7 @@ RIGHT = (
     Student("reference", "long-expiry other-port", {"R3": "fragile"}, patience=1),
     Student("server", "rare-heartbeats", {}, "S7", patience=1),
     Student("server", "data-at-root other-ports", {**CRASHES, "S11": "fragile"}),
-    Student("server", "wants-whole-seconds gzip silent-at-first", {}, "S2 S3 S5 S9 S10"),
+    Student("server", "wants-whole-seconds gzip silent-at-first", {"S10": "no verdict"}, "S2 S3 S5 S9 S10"),
     Student("server", "shared-volume", {"S11": "fragile"}, "S11"),
     Student("server", "saves-at-exit", {}, "S10"),
     Student("server", "json no-reference no-broker", CRASHES, part=2),

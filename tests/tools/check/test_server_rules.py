@@ -69,16 +69,16 @@ BROKEN = {
     "S5": on_other_topics,
     "S6": lambda: without(SERVER, lambda one: one.hop == "proxy" and THIRTIETH in one.frames[-1]),
     "S7": lambda: without(SERVER, lambda one: body_of(one).service == "heartbeat"),
-    "S8": lambda: with_act(SERVER, "clock", after="+5.0"),
+    "S8": lambda: with_act(SERVER, "clock moved", moved="-60"),
     "S9": lambda: with_announcements(""),
     "S10": lambda: with_act(SERVER, "restarted", lost="users"),
-    "S11": lambda: with_act(SERVER, "spread", missing="channels"),
+    "S11": lambda: with_act(SERVER, "spread", missing="channels", copy="2", name="x"),
 }
 FRAGILE = {
     "S12": lambda: with_private_text_on(b"replica"),
     "S13": lambda: with_further_act(SERVER, "reserved name"),
     "S1": lambda: unanswered(SERVER, "broker", "no reply to nonsense"),
-    "S11": lambda: with_act(SERVER, "missed", missing="channels"),
+    "S11": lambda: with_act(SERVER, "missed", missing="channels", copy="3", name="x"),
 }
 
 

@@ -9,18 +9,18 @@ from coreto.tools.check.programs.server_steps import ServerSteps
 
 
 @pytest.mark.parametrize(
-    ("saved_at_exit", "lost"),
-    [("ana geral caju", ""), ("ana geral 3f9c", ""), ("ana geral 0000", "messages")],
+    ("saved_at_exit", "lost", "unseen"),
+    [("ana geral caju", "", ""), ("ana geral 3f9c", "", "messages"), ("ana geral 0000", "messages", "")],
     ids=["as text", "encoded in a file of fixed size", "the same bytes again"],
 )
-def test_server_is_blamed_for_lost_messages_only_if_its_files_cannot_hold_them(tmp_path, saved_at_exit, lost):
+def test_server_is_blamed_for_lost_messages_only_if_its_files_cannot_hold_them(tmp_path, saved_at_exit, lost, unseen):
     (tmp_path / "database").write_text("ana geral 0000", "utf-8")
 
     def stop(_number, *, gently=False):
         if gently:
             (tmp_path / "database").write_text(saved_at_exit, "utf-8")
 
-    caller = Mock(program=SimpleNamespace(root=tmp_path, screen=""))
+    caller = Mock(program=SimpleNamespace(root=tmp_path, screen=""), sender=Mock(last_exchange=("request", "reply")))
     group = Mock(callers={1: caller}, stop=stop, user="ana", channel="geral", copies=SimpleNamespace(network=None))
     group.publish.return_value = "caju"
     group.has_in_history.return_value = False
@@ -28,4 +28,4 @@ def test_server_is_blamed_for_lost_messages_only_if_its_files_cannot_hold_them(t
     job = SimpleNamespace(edition=SimpleNamespace(demands={"publish"}))
     ServerSteps(group, recorder, job)._restart_all()
     action = recorder.record_action.call_args
-    assert (action.args[0], action.kwargs["lost"]) == ("restarted", lost)
+    assert (action.args[0], action.kwargs["lost"], action.kwargs["unseen"]) == ("restarted", lost, unseen)

@@ -27,6 +27,7 @@ from coreto.tools.check.program_record import (
     ProgramMessage,
     ProgramRecord,
     body_of,
+    content_of,
     topic_of,
 )
 from coreto.wire.codec import Encoding, encode
@@ -56,6 +57,8 @@ STATUSES = {
     "message": ("OK", "erro"),
 }
 """The success and error statuses of each service that returns one."""
+REPLY_FIELDS = ("status", "description", "message", "users", "channels", "timestamp", "clock")
+"""The fields in the `data` of the replies to these services."""
 REPLY_DIALECTS: tuple[DialectValues, ...] = (
     {
         "replies": {
@@ -112,6 +115,18 @@ def outcome_of(reply: DecodedFrame) -> bool | None:
     """Return whether a reply reports success; None if it has no status. An unknown status word counts as success."""
     status = status_of((str(key), value) for key, value in {**reply.fields, **reply.data}.items())
     return None if status is None else status.is_success is not False
+
+
+def without_extras(raw: bytes, kept_fields: tuple[str, ...] = ()) -> bytes:
+    """Return one of Coreto's replies as the assignment defines it. Coreto's servers repeat the clock outside `data` and
+    add fields, so a program that relies on these would pass here, and fail with its group's own server."""
+    reply = content_of(raw)
+    if not reply.encoding:
+        return raw
+    data = reply.data
+    if reply.service in FIELDS:
+        data = {key: value for key, value in data.items() if key in (*REPLY_FIELDS, *kept_fields)}
+    return encode({"service": reply.service, "data": data}, reply.encoding)
 
 
 def listed_names(reply: DecodedFrame) -> list[str] | None:

@@ -20,7 +20,7 @@ FILE = Path("/data/chat" if HAS("data-at-root") else "/app/data/chat")
 PEER_PORT = 5560
 BEAT_SECONDS = 15 if HAS("rare-heartbeats") else 0.5
 
-context, clock, coordinator = zmq.Context(), 0, ""
+context, clock, coordinator, offset = zmq.Context(), 0, "", 0.0
 
 
 def connected(kind, address):
@@ -33,7 +33,7 @@ def connected(kind, address):
 def pack(service, data):
     global clock
     clock += 1
-    message = {"service": service, "data": {**data, "timestamp": int(time.time()), "clock": clock}}
+    message = {"service": service, "data": {**data, "timestamp": int(time.time() + offset), "clock": clock}}
     return json.dumps(message).encode() if HAS("json") else msgpack.packb(message)
 
 
@@ -102,6 +102,8 @@ def look_around():
         ask(REFERENCE, "heartbeat", user=NAME)
     rows = ask(REFERENCE, "list")["list"]
     former, coordinator = coordinator, min(rows, key=lambda row: row["rank"])["name"]
+    if coordinator != former and coordinator != NAME and not HAS("calls-no-election"):
+        ask(f"tcp://{coordinator}:{PEER_PORT}", "election")
     if HAS("everybody-coordinates") or (coordinator == NAME != former and (former or not HAS("silent-at-first"))):
         winner = NAME if HAS("everybody-coordinates") else coordinator
         pub.send_multipart([b"servers", pack("election", {"coordinator": winner})])
@@ -136,8 +138,8 @@ while True:
     if sub in ready and (told := unpack(sub.recv_multipart()[1])[1])["origin"] != NAME:
         keep(told["event"], is_own=False)
     if peers in ready:
-        unpack(peers.recv())
-        peers.send(pack("clock", {"time": time.time()}))
+        service = unpack(peers.recv())[0]
+        peers.send(pack(service, {"time": time.time() + offset} if service == "clock" else {"election": "OK"}))
     if clients in ready:
         service, data = unpack(clients.recv())  # nonsense ends the program
         clients.send(pack(service, serve(service, data)))
@@ -145,4 +147,6 @@ while True:
         if count % 10 == 0 and coordinator not in ("", NAME) and not HAS("never-asks-the-time"):
             look_around()
             if coordinator != NAME:
-                ask(REFERENCE if HAS("asks-the-reference") else f"tcp://{coordinator}:{PEER_PORT}", "clock")
+                told = ask(REFERENCE if HAS("asks-the-reference") else f"tcp://{coordinator}:{PEER_PORT}", "clock")
+                if told and not HAS("ignores-the-time"):
+                    offset = (told["time"] - time.time()) * (-1 if HAS("wrong-sign") else 1)

@@ -17,6 +17,7 @@ from coreto.tools.check.system import reading, requests
 from coreto.tools.check.system.outcomes import ReplyRow
 from coreto.tools.check.system.report import judge
 from tests.tools.check.system.measure.seeds import case_of, recording_of, report_of
+from tests.tools.check.system.results import results_by_rule
 
 
 class Trial(NamedTuple):
@@ -71,7 +72,7 @@ def false_guesses(seed):
     ]
     for row in (*guessed, *chance.sample(shown, min(len(shown), 1))):
         correction = Corrections.of_rows({row.key: row.meaning})
-        truth = (judge(recording.record, teacher=correction) if row in guessed else report).results()
+        truth = results_by_rule(judge(recording.record, teacher=correction) if row in guessed else report)
         false = chance.choice([one for one in row.choices if one not in (row.meaning, "")] or [""])
         with pytest.MonkeyPatch.context() as patch:
             misguess(patch, row.key, false)

@@ -15,6 +15,7 @@ from coreto.tools.compose.plan import VISITOR
 from tests.support.captures import Wire, pcap
 from tests.tools.check.system.measure.world import overwritten
 from tests.tools.check.system.project import programs
+from tests.tools.check.system.results import results_by_rule
 
 PROJECT = Path(programs.__file__).parent
 HEADER = pcap([])
@@ -243,4 +244,4 @@ def not_ok(record):
     report = judge(record)
     for verdict in report.verdicts:
         print(verdict.rule, verdict.result, verdict.cause)
-    return {rule: result for rule, result in report.results().items() if result != "ok"}
+    return {rule: result for rule, result in results_by_rule(report).items() if result != "ok"}

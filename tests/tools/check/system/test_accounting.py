@@ -9,6 +9,7 @@ from coreto.tools.check.reports.text_report import report_lines
 from coreto.tools.check.system.report import judge
 from tests.support.repetitions import repetitions
 from tests.tools.check.system.measure.seeds import case_of, named, planted, recording_of, report_of
+from tests.tools.check.system.results import results_by_rule
 from tests.tools.check.system.verdicts import cut_short, verdicts_of
 
 TRACEBACK = "JSONDecodeError: Extra data"
@@ -100,7 +101,7 @@ class TopicTerminator:
 
 def test_servers_that_crash_at_every_restart_fail_the_storage_rule():
     report = report_of(recording_of(planted(CannotLoad, 1)))
-    assert (report.results()["P1"], report.results()["P11"]) == ("fragile", "wrong")
+    assert (results_by_rule(report)["P1"], results_by_rule(report)["P11"]) == ("fragile", "wrong")
     assert {stop.name for stop in report.stops} == {"server-1", "server-2"}
     lines = list(report_lines(report))
     assert lines.index("What stopped, and when") < next(n for n, line in enumerate(lines) if TRACEBACK in line) < 30
@@ -153,7 +154,7 @@ class UserInsideATopic:
 def test_edition_without_direct_messages_reads_a_channel_named_after_its_bot_as_a_channel():
     report = report_of(recording_of(planted(ChannelNamedAfterItsBot, 2)))
     assert "direct" not in {row.meaning for row in report.reading}
-    assert (report.results()["P14"], report.results()["P19"]) == ("ok", "ok")
+    assert (results_by_rule(report)["P14"], results_by_rule(report)["P19"]) == ("ok", "ok")
 
 
 def test_direct_messages_that_a_group_adds_as_an_extra_do_not_count_as_channel_changes():
@@ -166,12 +167,12 @@ def test_direct_messages_that_a_group_adds_as_an_extra_do_not_count_as_channel_c
 
     report = report_of(recording_of(planted(AlsoWritesToUsers, 4)))
     assert "direct" in {row.meaning for row in report.reading}
-    assert report.results()["P19"] == "ok"
+    assert results_by_rule(report)["P19"] == "ok"
 
 
 def test_tap_and_checker_match_only_whole_names_in_topics_with_a_terminator():
     recording = recording_of(planted(UserInsideATopic, 4))
-    assert set(report_of(recording).results().values()) == {"ok"}
+    assert set(results_by_rule(report_of(recording)).values()) == {"ok"}
     assert recording.tap.summary().coordinator == "server-2"
 
 
@@ -199,4 +200,4 @@ def test_correct_project_never_fails_wherever_its_recording_ends(seed):
 
 def test_defect_is_still_detected_if_the_recording_is_cut_short():
     report = judge(cut_short(recording_of(named("ChoosesInsideTheLoop")).record, 0.9))
-    assert report.results()["P19"] == "wrong"
+    assert results_by_rule(report)["P19"] == "wrong"

@@ -10,13 +10,14 @@ from coreto.tools.capture.corrections import Corrections
 from coreto.tools.check.reports.text_report import report_lines
 from coreto.tools.check.system.report import judge
 from tests.tools.check.system.measure.seeds import named, planted, recording_of, report_of
+from tests.tools.check.system.results import results_by_rule
 from tests.tools.check.system.verdicts import in_2025, verdicts_of
 
 STAMPS = ("timestamp", "clock")
 
 
 def not_ok(report):
-    return {rule: result for rule, result in report.results().items() if result != "ok"}
+    return {rule: result for rule, result in results_by_rule(report).items() if result != "ok"}
 
 
 def test_every_passing_verdict_states_how_many_cases_were_examined_and_what_was_skipped():
@@ -169,7 +170,7 @@ def test_student_correction_that_hides_a_failure_leaves_the_rule_undecided(is_in
                 return {"op": op, **fields} if self.name == "bot-1" else super().stamped(op, **fields)
 
     record, hidden = recording_of(planted(FirstBotHasNoTimestamp, 1)).record, Corrections(roles={"bot-1": "broker"})
-    assert judge(record).results()["P10"] == "wrong"
+    assert results_by_rule(judge(record))["P10"] == "wrong"
     report = (
         judge(msgspec.structs.replace(record, corrections=hidden)) if is_in_project else judge(record, group=hidden)
     )

@@ -9,6 +9,7 @@ from coreto.tools.check.system.steps import SHORT_OUTAGE_SECONDS
 from tests.support.repetitions import repetitions
 from tests.tools.check.system.measure import variation
 from tests.tools.check.system.measure.seeds import OPEN, case_of, named, outcomes, planted, recording_of, report_of
+from tests.tools.check.system.results import results_by_rule
 
 
 def results_of(case):
@@ -16,7 +17,7 @@ def results_of(case):
     print(case, *(f"{one.rule} {one.result}: {one.cause}" for one in report.verdicts if one.result != "ok"), sep="\n")
     asked = [one for one in report.verdicts if one.result in OPEN and one.needs != ("P1",)]  # P1 shows a crash
     assert [one.rule for one in asked if not one.messages + one.lines] == []
-    return report.results()
+    return results_by_rule(report)
 
 
 @pytest.mark.parametrize("seed", range(repetitions(4)))
@@ -146,7 +147,7 @@ def test_checker_restarts_servers_that_missed_the_first_election_before_judging_
     recording = recording_of(planted(WakesLate, 4))
     times = [act.time for act in recording.record.actions if act.name == "server-1"]
     assert times[1] - times[0] < SHORT_OUTAGE_SECONDS / 2
-    assert report_of(recording).results()["P29"] == "wrong"
+    assert results_by_rule(report_of(recording))["P29"] == "wrong"
 
 
 def test_surviving_server_that_is_already_coordinator_passes_without_announcing_again():
@@ -221,7 +222,7 @@ def test_group_size_is_checked_only_if_given():
     unknown = msgspec.structs.replace(
         record.edition, numbers=msgspec.structs.replace(record.edition.numbers, members=None)
     )
-    assert [judge(record, unknown.with_members(size)).results().get("P35") for size in (None, 1, 2)] == [
+    assert [results_by_rule(judge(record, unknown.with_members(size))).get("P35") for size in (None, 1, 2)] == [
         None,
         "ok",
         "wrong",

@@ -15,6 +15,7 @@ from coreto.tools.check.system.intervals import Interval, timer_seconds
 from tests.tools.check.system.measure import codec
 from tests.tools.check.system.measure.seeds import case_of, named, planted, recording_of, report_of
 from tests.tools.check.system.measure.world import BEGAN
+from tests.tools.check.system.results import results_by_rule
 from tests.tools.check.system.verdicts import in_2025, verdicts_of
 
 
@@ -328,7 +329,7 @@ def with_rule(monkeypatch, number, **changes):
 def test_passing_verdict_becomes_undecided_if_a_traffic_finding_contradicts_it(monkeypatch):
     with_rule(monkeypatch, "P23", judge=lambda _facts: ok("Fine."))
     report = report_of(recording_of(named("DeafBot")))
-    assert report.results() == {"P23": "no verdict"}
+    assert results_by_rule(report) == {"P23": "no verdict"}
     assert report.findings[0] in report.verdicts[0].cause
 
 

@@ -8,6 +8,7 @@ from coreto.tools.capture.meaning.replies import error_in_text
 from coreto.tools.check.system.report import judge
 from tests.tools.check.system.measure.seeds import case_of, named, planted, recording_of
 from tests.tools.check.system.measure.world import End
+from tests.tools.check.system.results import results_by_rule
 from tests.tools.check.system.verdicts import in_2025, verdicts_of
 
 SYN, RST_ACK = 2, 20
@@ -123,12 +124,12 @@ def sending(op, body_of):
 def test_publication_containing_only_a_server_name_counts_as_a_coordinator_announcement():
     record = recording_of(planted(sending("announce", lambda message: message["coordinator"].encode()), 4)).record
     report = judge(record)
-    assert [report.results()[rule] for rule in ("P10", "P28", "P29", "P30")] == ["wrong", "ok", "ok", "ok"]
+    assert [results_by_rule(report)[rule] for rule in ("P10", "P28", "P29", "P30")] == ["wrong", "ok", "ok", "ok"]
     (key,) = [row.key for row in report.reading if row.key.startswith("kinds/topic/")]
     # Version 0.10.0 had a row for each name, and a saved correction may refer to it.
     former_rows = [key.removeprefix("kinds/").replace("#", f"{name}#") for name in ("server-1", "server-2")]
     corrected = judge(record, teacher=Corrections(kinds=dict.fromkeys(former_rows, "announcement")))
-    assert (corrected.unmatched, corrected.results()["P29"]) == ((), "ok")
+    assert (corrected.unmatched, results_by_rule(corrected)["P29"]) == ((), "ok")
 
 
 @pytest.mark.parametrize(("template", "result"), [("{text}", "wrong"), ("{user} disse {text}", "no verdict")])

@@ -11,6 +11,7 @@ from coreto.tools.check.editions import read_edition
 from coreto.tools.check.reports.pages import group_page
 from coreto.tools.check.system.report import judge
 from coreto.tools.check.system.step_actions import SECONDS_MAX
+from tests.tools.check.system.results import results_by_rule
 from tests.tools.check.system.simulation import not_ok, recorded, small_edition
 from tests.tools.check.system.verdicts import cut_short
 
@@ -85,6 +86,7 @@ def test_correct_system_follows_every_rule(habits, how):
         pytest.param("announces-once", {"part": 4}, "P29", marks=further),
         ("no-election", {"part": 4, "servers": 3}, "P28"),
         ("no-replication", {}, "P31"),
+        ("no-copies-after-restart", {}, "P31"),
         ("gives-up broker-keeps-the-dead", {}, "P33"),
         ("mute-server", {"part": 1}, "P4"),
         ("", {"part": 1, "servers": 1}, "P3"),
@@ -118,7 +120,7 @@ def test_unspecified_or_unobservable_behaviour_does_not_fail(habits, how, expect
 @further
 def test_clock_sync_that_starts_only_after_a_failover_needs_a_second_test_to_pass():
     record = recorded("late-sync", part=4)
-    assert judge(record).results()["P27"] == "ok"
+    assert results_by_rule(judge(record))["P27"] == "ok"
     first_try = msgspec.structs.replace(record, actions=record.actions[:2])
     verdict = next(one for one in judge(first_try).verdicts if one.rule == "P27")
     assert (verdict.result, "only asked for the time after" in verdict.cause) == ("no verdict", True)
@@ -210,15 +212,15 @@ def test_failed_verdict_includes_its_requirement_messages_and_time():
 
 def test_recording_can_be_regraded_for_an_earlier_assignment_part_but_not_a_later_one():
     record = recorded("bot-deaf-clock", part=3)
-    assert set(judge(record, small_edition(part=2)).results().values()) == {"ok"}
-    later = judge(record, small_edition()).results()
+    assert set(results_by_rule(judge(record, small_edition(part=2))).values()) == {"ok"}
+    later = results_by_rule(judge(record, small_edition()))
     assert {later[rule] for rule in ("P27", "P28", "P31", "P33")} == {"no verdict"}
 
 
 def test_missing_messages_prove_nothing_if_the_capture_is_incomplete():
     record = recorded("no-heartbeat", part=3)
-    assert judge(record).results()["P26"] == "wrong"
-    assert judge(cut_short(record, 0.05)).results()["P26"] in ("no verdict", "not reached")
+    assert results_by_rule(judge(record))["P26"] == "wrong"
+    assert results_by_rule(judge(cut_short(record, 0.05)))["P26"] in ("no verdict", "not reached")
 
 
 def test_project_written_for_another_years_assignment_gets_an_edition_hint():

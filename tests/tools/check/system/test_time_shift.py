@@ -23,7 +23,7 @@ def p27(report):
         ),
         ("protobuf", "ok", "timestamps from s1 followed"),
         ("ignores-time", "no verdict", "timestamps from s1 did not follow"),
-        ("ignores-time no-nftables", "ok", "did not test"),
+        ("ignores-time no-nftables", "no verdict", "did not test"),
     ],
 )
 def test_checker_tests_clock_sync_by_shifting_a_time_reply_without_affecting_other_rules(habits, result, words):
@@ -40,6 +40,11 @@ def test_checker_can_shift_integer_timestamps_from_another_time_zone(disguises):
                 return int(super().timestamp()) - 3 * 3600
 
     assert "server-1 followed" in p27(report_of(recording_of(planted(LocalSeconds, 4, *disguises)))).cause
+
+
+def test_follower_that_corrects_its_clock_in_the_wrong_direction_is_wrong():
+    verdict = p27(judge(recorded("wrong-sign", part=4)))
+    assert (verdict.result, "went back" in verdict.cause) == ("wrong", True)
 
 
 def test_follower_whose_clock_was_always_ahead_does_not_count_as_synchronized():

@@ -68,7 +68,7 @@ from coreto.tools.check.programs.report import CheckJob
 from coreto.tools.check.programs.request_sender import RequestSender
 from coreto.tools.check.programs.steps import CLOCK_JUMP, GARBAGE, CheckStep
 from coreto.tools.check.programs.typed_answers import Goal
-from coreto.tools.check.rules.client_rules import ROUNDS_TO_ONE_MAX, bot_rounds
+from coreto.tools.check.rules.client_rules import ROUNDS_TO_ONE_MAX, bot_rounds, login_refusal
 from coreto.tools.check.rules.screen_rules import COMPLAINT
 from coreto.wire.dialect import PLAIN, Frames, read_dialect
 from coreto.wire.publication import Publication
@@ -203,6 +203,8 @@ class ClientSteps:
         if not has_logged_in or not all(self._other_users.ask("channel", channel=channel) for channel in CHANNELS):
             raise StuckError(_("The server is not responding to the requests defined in the assignment."))
         is_working = self._start_and_write()
+        if refusal := login_refusal(self._recorder.snapshot()):  # whatever the client does next says nothing about it
+            raise StuckError(refusal)
         if (
             not (is_working and self._is_subscribed())
             and self._may_retry

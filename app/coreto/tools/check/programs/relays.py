@@ -20,7 +20,7 @@ from coreto.net.request_frames import DELIMITER
 from coreto.net.sockets import Context, Frames, Socket, bound_socket, connected_socket, send
 from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
-from coreto.tools.check.dialects import WRITES, learn_request_names
+from coreto.tools.check.dialects import WRITES, learn_request_names, without_extras
 from coreto.tools.check.program_record import ProgramMessage, Subscribed, content_of, is_covered, number_at, topic_of
 from coreto.tools.check.programs.recorder import CheckRecorder
 from coreto.wire.codec import UndecodableError, encode
@@ -103,7 +103,8 @@ class RequestTap(Worker):
         for frames in self.receive(self._backend, DRAIN_MAX):
             route = frames[:-1]
             reply = self._with_clock_ahead(frames[-1]) if frames[0] == self._channel_creator else frames[-1]
-            self._reply(route, reply)
+            is_ours = self._interference.translates  # in a pair check, the reply is from another group's server
+            self._reply(route, self._as_assigned(reply) if is_ours else reply)
 
     def _with_clock_ahead(self, reply: bytes) -> bytes:
         """Add `CLOCK_LEAD` to the Lamport timestamp in the reply to a bot's `channel` request. The bot gets only one
@@ -144,7 +145,7 @@ class RequestTap(Worker):
             interference.withhold_next = False
         elif (data := self._injected_answer(service)) is not None:
             clock = min(number_at(content_of(raw)) or 0, 2**62) + 1
-            self._reply(route, write(read(raw).shape, service, data, clock, time.time()))
+            self._reply(route, self._as_assigned(write(read(raw).shape, service, data, clock, time.time())))
         else:
             send(self._backend, [*route, translated])
 
@@ -160,6 +161,10 @@ class RequestTap(Worker):
         if service and service not in READERS and interference.translates:
             return {"status": "sucesso"}  # the group has added this service, so Coreto's server would refuse it
         return None
+
+    def _as_assigned(self, reply: bytes) -> bytes:
+        """A dialect that turns certain refusals into successes recognises them by their `rule`."""
+        return without_extras(reply, ("rule",) if self._interference.dialect.replies.accepted else ())
 
     def _reply(self, route: Frames, raw: bytes) -> None:
         reply = self._interference.dialect.write_reply(raw)

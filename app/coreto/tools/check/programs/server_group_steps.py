@@ -4,12 +4,12 @@ The checker plays the broker, so it can write to one copy and read from another.
 `rules/group_rules.py` judges the actions that the steps record:
 
     several, copy, alone    several copies are wanted; one has started; only the first can run
-    spread                  after a write to copy 1: what another copy is `missing`, if anything
+    spread                  after a write to the copy `writer`: what another copy is `missing`, if anything
     missed                  the same for a copy that was down during the write
     shares files            the copies have the same data once they share one folder
     time exchanged          `how` the copies asked each other for the time
-    clock                   how far a clock was off `before` and `after` they had time to correct it
-    election                the announcements after the coordinator was killed
+    election                the announcements after the coordinator was killed, whether any copy ever `called` an
+                            election, and whether the survivors `followed` one of them by asking it for the time
 
 An action's `doubt` is a reason why the checker itself may have caused a failure. The rule then gives no verdict.
 
@@ -20,14 +20,11 @@ from __future__ import annotations
 
 import contextlib
 import os
-import time
 import zlib
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
-from coreto.client.direct_requests import ask_direct
-from coreto.client.errors import ClientError
 from coreto.net.sockets import Context
 from coreto.texts import _
 from coreto.tools.check.dialects import coordinator_in, listed_names
@@ -38,7 +35,6 @@ from coreto.tools.check.programs.report import CheckJob
 from coreto.tools.check.programs.server_calls import ProgramCaller
 from coreto.tools.check.programs.server_copies import ServerCopies
 from coreto.tools.check.programs.stand_ins import PacketSniffer, StandInBroker, StandInReference
-from coreto.tools.check.rules.group_rules import CLOCK_TOLERANCE_SECONDS
 from coreto.wire.publication import SERVERS_TOPIC
 
 NAME_SECONDS = 2.0
@@ -58,8 +54,6 @@ SETTLE_SECONDS = 1.5
 """The election is over if no other name is announced for this time."""
 SETTLE_ROUNDS = 6
 """Maximum number of such waits."""
-CLOCK_ERROR_SECONDS = 5.0
-"""Seconds by which the checker sets a server's clock ahead."""
 FILE_BYTES_MAX = 50_000_000
 FILES_MAX = 5000
 """Limits on the size and number of files searched for messages."""
@@ -162,6 +156,16 @@ class ServerGroup:
     def live_callers(self) -> list[ProgramCaller]:
         return [caller for caller in self.callers.values() if caller.is_alive]
 
+    def announced_coordinator(self) -> str:
+        """Return the coordinator that was announced last, or an empty string."""
+        announcements = _announcements(self._recorder.snapshot(), 0.0)
+        return coordinator_in(announcements[-1]) if announcements else ""
+
+    def announced_copy(self) -> int:
+        """Return the number of the copy that was announced last, or 0 if it is unknown."""
+        coordinator = self.announced_coordinator()
+        return next((number for number in self.callers if coordinator and self.name_of(number) == coordinator), 0)
+
     def token(self) -> str:
         """Return a word not used in any earlier message."""
         self._token_count += 1
@@ -235,98 +239,115 @@ class GroupSteps:
 
     def test_replication(self) -> None:
         """Write to the first copy, wait for replication, and record any data missing from the other copies."""
+        self._group.restart_exited()
+        if len(self._group.callers) > 1:
+            self._test_spread(1)
+
+    def _test_spread(self, writer: int) -> None:
         group = self._group
-        group.restart_exited()
-        if len(group.callers) > 1:
-            refused_before = group.refused_connections()
-            gap = self._write_and_find_gap(list(group.callers)[1:], REPLICATION_SECONDS)
-            self._recorder.record_action("spread", **gap, doubt=group.reason_for_doubt(refused_before))
+        refused_before = group.refused_connections()
+        others = [number for number in group.callers if number != writer]
+        gap = self._write_and_find_gap(writer, others, REPLICATION_SECONDS)
+        self._recorder.record_action("spread", **gap, doubt=group.reason_for_doubt(refused_before))
 
     def miss_a_write(self) -> None:
-        """Write while the last copy is down, restart it, and record any data it is missing. Skipped if replication
-        doesn't work."""
+        """Write while the last copy is down, restart it, and record any data it is missing. Then write to that copy,
+        since the others may take a restarted server's writes for old ones. Skipped if replication doesn't work."""
         group = self._group
         spread = self._recorder.snapshot().actions("spread")
-        if spread and not spread[-1].details["missing"]:
+        if spread and not spread[-1].details["missing"] and not spread[-1].details["unseen"]:
             group.restart_exited()
             last = max(group.callers)
             group.stop(last)
-            self._recorder.record_action("missed", **self._write_and_find_gap([last], REPLICATION_SECONDS / 2))
+            self._recorder.record_action("missed", **self._write_and_find_gap(1, [last], REPLICATION_SECONDS / 2))
+            self._test_spread(last)
 
     def share_files(self) -> None:
         """If nothing was replicated, test whether the copies rely on a shared volume."""
         group = self._group
         spread = self._recorder.snapshot().actions("spread")
-        if not spread or spread[-1].details["missing"] not in ("users", "channels"):
+        if not spread or spread[0].details["missing"] not in ("users", "channels"):
             return
         for number in list(group.callers)[1:]:
             group.stop(number)
         group.copies.share_files = True
         with contextlib.suppress(StuckError):
             group.restart_exited()
-            if not self._write_and_find_gap(list(group.callers)[1:], REPLICATION_SECONDS / 10)["missing"]:
+            if not self._write_and_find_gap(1, list(group.callers)[1:], REPLICATION_SECONDS / 10)["missing"]:
                 self._recorder.record_action("shares files")
 
-    def _write_and_find_gap(self, others: Sequence[int], seconds: float) -> dict[str, str]:
-        """Write to the first copy, restart any copies that are down, and report data missing from one of `others`.
+    def _write_and_find_gap(self, writer: int, others: Sequence[int], seconds: float) -> dict[str, str]:
+        """Write to a copy, restart any copies that are down, and report data missing from one of `others`.
 
-        A copy may miss the first write because its SUB socket isn't connected yet, so retry once. Don't retry if a copy
+        A copy may miss a write because its SUB socket isn't connected yet, or because the writer hasn't heard of it
+        yet. So write again, soon and halfway through the wait, and accept any of these writes. Don't do that if a copy
         was down: the test is whether it recovers the write that it missed.
 
         Return the details for an action: `missing` is "channels", "users", "messages" or empty, `copy` is the affected
-        copy, and `name` is the name or token that was written.
+        copy, and `name` is the name or token that was written. `unseen` is set if no message was found in the writer's
+        own files, and `doubled` if a copy has something twice.
         """
         group = self._group
         recorder = self._recorder
-        deadline = recorder.deadline(recorder.scaled_timeout(seconds))
-        is_repeated = len(group.live_callers()) < len(group.callers)
-        names_by_kind = self._write()
-        repeat_deadline = recorder.deadline(SETTLE_SECONDS)
-        if len(group.live_callers()) < len(group.callers):
-            group.restart_exited()
-            deadline = recorder.deadline(recorder.scaled_timeout(seconds))
+        seconds = recorder.scaled_timeout(seconds)
+        was_down = len(group.live_callers()) < len(group.callers)
+        writes = [self._write(writer)]
+        group.restart_exited()
+        deadline = recorder.deadline(seconds)
+        repeats = [] if was_down else [recorder.deadline(SETTLE_SECONDS), recorder.deadline(seconds / 2)]
         while True:
-            is_over = deadline.is_over and is_repeated
-            gaps = ((number, kind) for number in others for kind in self._missing_kinds(number, names_by_kind))
-            number, kind = next(gaps, (0, ""))
-            if not kind or is_over:
-                return {"missing": kind, "copy": str(number), "name": names_by_kind.get(kind, "")}
-            if not is_repeated and repeat_deadline.is_over:
-                names_by_kind = self._write()
-                is_repeated = True
+            is_over = deadline.is_over and not repeats
+            for names_by_kind in writes:
+                gap = self._gap(writer, others, names_by_kind)
+                if not gap["missing"] and not gap["unseen"]:
+                    return gap
+            if is_over:
+                return gap
+            if repeats and repeats[0].is_over:
+                repeats.pop(0)
+                writes.append(self._write(writer))
             recorder.pause(ASK_AGAIN_SECONDS)
 
-    def _write(self) -> dict[str, str]:
-        """Create a channel and a user on the first copy, and publish there. Return the names that it accepted."""
+    def _write(self, writer: int) -> dict[str, str]:
+        """Create a channel and a user on a copy, and publish there. Return the names that it accepted."""
         group = self._group
-        first = group.callers[1]
+        caller = group.callers[writer]
         names_by_kind = {}
         for kind, service, key in (("channels", "channel", "channel"), ("users", "login", "user")):
             name = group.token()
-            if (kind == "channels" or self._has_users) and first.accepts(service, **{key: name}):
+            if (kind == "channels" or self._has_users) and caller.accepts(service, **{key: name}):
                 names_by_kind[kind] = name
-        if token := group.publish(first):
+        if token := group.publish(caller):
             names_by_kind["messages"] = token
         return names_by_kind
 
-    def _missing_kinds(self, number: int, names_by_kind: dict[str, str]) -> Iterator[str]:
-        """Yield "channels", "users" or "messages" for each written name that a copy lacks."""
+    def _gap(self, writer: int, others: Sequence[int], names_by_kind: dict[str, str]) -> dict[str, str]:
+        """Look for one write on the other copies, and return the details that `_write_and_find_gap` describes."""
+        # The files may be compressed, so a message counts as missing only if the same search finds it on the writer.
+        token = names_by_kind.get("messages", "")
+        is_findable = bool(token) and self._count_of(writer, "messages", token) > 0
+        gap = {"writer": str(writer), "missing": "", "unseen": "" if is_findable else "messages", "doubled": ""}
+        for number in others:
+            for kind, name in names_by_kind.items():
+                count = self._count_of(number, kind, name)
+                if count == 0 and (kind != "messages" or is_findable):
+                    return gap | {"missing": kind, "copy": str(number), "name": name}
+                if count > 1:
+                    gap |= {"doubled": kind, "copy": str(number), "name": name}
+        return gap
+
+    def _count_of(self, number: int, kind: str, name: str) -> int:
+        """Return how often a copy lists a channel or user, or has a message in its files."""
         caller = self._group.callers[number]
-        first = self._group.callers[1]
-        for kind, name in names_by_kind.items():
-            if kind != "messages":
-                reply = caller.ask(kind)
-                if reply is None or name not in (listed_names(reply) or ()):
-                    yield kind
-            # Search the files for the message. They may be compressed, so it counts as missing only if the same search
-            # finds it in the first copy's files.
-            elif _has_stored(first, name) and not _has_stored(caller, name):
-                yield kind
+        if kind == "messages":
+            return stored_count(caller.program.root, name) if caller.program else 0
+        reply = caller.ask(kind)
+        return (listed_names(reply) or []).count(name) if reply else 0
 
     # Clocks.
 
     def watch_clocks(self) -> None:
-        """Send messages until the copies exchange the time. If a copy lets the checker set its clock, skew it."""
+        """Send messages until the copies exchange the time."""
         group = self._group
         recorder = self._recorder
         network = group.copies.network
@@ -346,47 +367,6 @@ class GroupSteps:
             recorder.record_action(
                 "time exchanged", how=time_exchange(recorder.snapshot()), doubt=group.reason_for_doubt(refused_before)
             )
-        with contextlib.suppress(ClientError):
-            self._set_clock_wrong()
-
-    def _set_clock_wrong(self) -> None:
-        """Set a follower's clock ahead, and record whether it is corrected. Nothing is recorded unless the clocks
-        agreed before, and the follower has accepted the wrong time."""
-        group = self._group
-        coordinator = self._announced_coordinator()
-        rows = [group.reference.rows.get(group.name_of(number), {}) for number in group.callers]
-        rows.sort(key=lambda row: row.get("name") == coordinator)  # a follower first, and the coordinator last
-        addresses = [row["addr"] for row in rows if "addr" in row]
-        if network := group.copies.network:  # the checker's own process does not use that network's DNS server
-            for number in group.callers:
-                host = network.address_of_copy(number)
-                addresses = [address.replace(f"//server-{number}:", f"//{host}:") for address in addresses]
-        if len(addresses) < 2:
-            return
-
-        def follower_lead() -> float:
-            """Return the seconds by which the follower's clock is ahead of the coordinator's."""
-            follower_offset = ask_direct(group.context, addresses[0], "clock").clock_offset("time") or 0.0
-            coordinator_offset = ask_direct(group.context, addresses[-1], "clock").clock_offset("time") or 0.0
-            return follower_offset - coordinator_offset
-
-        original_lead = follower_lead()
-        ask_direct(group.context, addresses[0], "clock", time=time.time() + CLOCK_ERROR_SECONDS)
-        wrong_lead = follower_lead()
-        # A server may answer `clock` and ignore the new time. So the clocks must have agreed, and must differ now.
-        if (
-            abs(original_lead) < CLOCK_TOLERANCE_SECONDS
-            and abs(wrong_lead - CLOCK_ERROR_SECONDS) < 2 * CLOCK_TOLERANCE_SECONDS
-        ):
-            seconds = self._recorder.scaled_timeout(CLOCK_SECONDS) / 2
-            is_right = group.keep_busy(
-                seconds,
-                lambda _record: abs(follower_lead()) <= CLOCK_TOLERANCE_SECONDS,
-                messages=2 * self._sync_interval,
-            )
-            self._recorder.record_action(
-                "clock", before=f"{wrong_lead:+.1f}", after="0" if is_right else f"{follower_lead():+.1f}"
-            )
 
     # Election.
 
@@ -405,19 +385,24 @@ class GroupSteps:
         if len(group.callers) < 2 or len(numbers) < len(group.callers) or "" in numbers:
             return
         group.register_names_everywhere()
-        group.keep_busy(SETTLE_SECONDS, lambda _record: self._announced_coordinator(), messages=self._sync_interval + 1)
+        group.keep_busy(
+            SETTLE_SECONDS,
+            lambda record: group.announced_coordinator() and group.sniffer.time_exchange(record),
+            messages=self._sync_interval + 1,
+        )
         all_started_at = recorder.snapshot().actions("copy")[-1].time
         recorder.pause(max(0.0, all_started_at + NOTICE_SECONDS - SETTLE_SECONDS - recorder.now))
         self._wait_for_stable_coordinator(0.0)
         record = recorder.snapshot()
-        coordinator = self._announced_coordinator()
+        coordinator = self._group.announced_coordinator()
         all_copies = list(group.callers)
         is_certain = coordinator in numbers and bool(_announcements(record, all_started_at))
         # Without a known coordinator, the first and the last copy are likeliest. One copy must survive.
         ends = [all_copies[0], all_copies[-1]][: len(all_copies) - 1]
         victims = [numbers[coordinator]] if coordinator in numbers else ends
         # A second round is worthwhile if there are signs of a coordinator, or only two servers.
-        has_signs = bool(coordinator or group.sniffer.time_exchange(record)) or len(all_copies) == 2
+        time_exchange = group.sniffer.time_exchange(record)
+        has_signs = bool(coordinator or time_exchange) or len(all_copies) == 2
         killed, announcements = self._kill_and_listen(victims)
         if not announcements and not is_certain and (has_signs or group.copies.network is None):
             group.restart_exited()
@@ -426,11 +411,38 @@ class GroupSteps:
                 [number for number in all_copies if number not in victims]
             )
             killed += more_killed
+        followed = self._await_following(announcements, time_exchange)
+        if announcements and coordinator_in(announcements[0]):  # a slower survivor may have announced itself meanwhile
+            later = _announcements(recorder.snapshot(), announcements[-1].time)
+            announcements += [message for message in later if coordinator_in(message) not in killed]
         doubts = [action.details["doubt"] for action in record.actions("time exchanged") + record.actions("listened")]
         seconds = f"{recorder.scaled_timeout(ELECTION_SECONDS):.0f}"
         recorder.record_action(
-            "election", tuple(announcements), killed=", ".join(killed), seconds=seconds, doubt=max(doubts, default="")
+            "election",
+            tuple(announcements),
+            killed=", ".join(killed),
+            seconds=seconds,
+            doubt=max(doubts, default=""),
+            called="yes" if group.sniffer.has_election_request(recorder.snapshot()) else "",
+            followed=followed,
         )
+
+    def _await_following(self, announcements: Sequence[ProgramMessage], earlier_exchange: str) -> str:
+        """After an election, wait until one survivor asks another for the time, which two coordinators never do.
+
+        Return "yes" if that happens, "no" if it happened only before the kill, and an empty string if the time requests
+        show nothing. `earlier_exchange` is what `PacketSniffer.time_exchange` returned before the kill.
+        """
+        group = self._group
+        if not announcements or len(group.live_callers()) < 2 or not earlier_exchange:
+            return ""
+        group.sniffer.forget_time_messages()
+        is_followed = group.keep_busy(
+            self._recorder.scaled_timeout(CLOCK_SECONDS),
+            lambda record: group.sniffer.time_exchange(record) in ("clock", earlier_exchange),
+            messages=self._sync_interval + 1,
+        )
+        return "yes" if is_followed else "no"
 
     def _kill_and_listen(self, victims: Sequence[int]) -> tuple[list[str], list[ProgramMessage]]:
         """Kill `victims` and wait for an election. Return their names and the announcements of a new coordinator."""
@@ -438,7 +450,7 @@ class GroupSteps:
         recorder = self._recorder
         killed = [group.name_of(number) for number in victims]
         survivors = [group.name_of(number).encode() for number in group.callers if number not in victims]
-        old_coordinator = self._announced_coordinator()
+        old_coordinator = self._group.announced_coordinator()
         since = recorder.now  # a quick server announces itself between two kills
         for number in victims:
             group.stop(number)
@@ -469,7 +481,7 @@ class GroupSteps:
         0 if there hasn't been one. After a kill, send enough messages before each wait to make every copy ask the
         coordinator for the time."""
         for _round in range(SETTLE_ROUNDS):
-            coordinator = self._announced_coordinator()
+            coordinator = self._group.announced_coordinator()
             round_start = self._recorder.now
 
             def has_changed(
@@ -480,20 +492,11 @@ class GroupSteps:
             if not self._group.keep_busy(SETTLE_SECONDS, has_changed, messages=self._sync_interval + 1 if since else 0):
                 return
 
-    def _announced_coordinator(self) -> str:
-        """Return the coordinator that was announced last, or an empty string."""
-        announcements = _announcements(self._recorder.snapshot(), 0.0)
-        return coordinator_in(announcements[-1]) if announcements else ""
-
 
 def _announcements(record: ProgramRecord, since: float) -> list[ProgramMessage]:
     return [
         message for message in record.messages("proxy", sent=True) if message.time > since and coordinator_in(message)
     ]
-
-
-def _has_stored(caller: ProgramCaller, word: str) -> bool:
-    return caller.program is not None and is_on_disk(caller.program.root, word)
 
 
 def _is_on_loopback(row: dict[str, object]) -> bool:
@@ -518,8 +521,16 @@ def file_sizes(root: Path) -> dict[Path, tuple[int, int]]:
 
 
 def is_on_disk(root: Path, word: str) -> bool:
+    return stored_count(root, word) > 0
+
+
+def stored_count(root: Path, word: str) -> int:
+    """Return how often a word is stored. Of several files, the one with the fewest counts, because another may be a
+    log. A binary file counts once, because a database repeats values in its indexes."""
+    counts = []
     for path in _files(root):
         with contextlib.suppress(OSError):
-            if path.is_file() and path.stat().st_size <= FILE_BYTES_MAX and word.encode() in path.read_bytes():
-                return True
-    return False
+            raw = path.read_bytes() if path.is_file() and path.stat().st_size <= FILE_BYTES_MAX else b""
+            if count := raw.count(word.encode()):
+                counts.append(1 if b"\0" in raw else count)
+    return min(counts, default=0)

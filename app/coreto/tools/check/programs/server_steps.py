@@ -4,10 +4,12 @@ The rules in `rules/server_rules.py` and `rules/group_rules.py` judge the action
 
     listed                       a list of users or channels, which should have `name`
     published                    messages were accepted; their `tokens` should appear on `topic`
-    impossible                   the reply to a request that should be refused
+    impossible                   a request that should be refused, and its reply if there was one
+    direct refused               no direct message was accepted
     listened                     the checker has waited for heartbeats
     restarted                    all copies were stopped and started; `lost` is the kind of data that is gone, if any,
-                                 and `saved` lists the kinds that were in the files
+                                 `saved` lists the kinds that were in the files, and `unseen` is set if the checker
+                                 couldn't tell
     reserved name, huge clock    a channel `servers` was accepted; the reply that followed a clock value of 2^62
     working, asked everything,   these only say that a step was completed: `_begin`, `_ask_the_impossible` and
     poisoned                     `_send_harmful_requests`
@@ -22,6 +24,7 @@ from collections.abc import Iterator
 from coreto.texts import _
 from coreto.tools.check.dialects import listed_names, outcome_of, server_name
 from coreto.tools.check.program_record import ProgramRecord, body_of
+from coreto.tools.check.programs.berkeley_step import BerkeleyStep
 from coreto.tools.check.programs.program import is_environment_error, last_error
 from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
 from coreto.tools.check.programs.report import CheckJob
@@ -62,6 +65,9 @@ class ServerSteps:
         yield CheckStep(group_steps.miss_a_write, {"S11"}, tries=1)
         yield CheckStep(self._restart_all, {"S10"})
         yield CheckStep(group_steps.share_files, {"S11"}, tries=1)
+        berkeley = BerkeleyStep(self._group, self._recorder, self._job.edition.numbers.sync_messages or 10)
+        # A clock that jumps may upset replication and timeouts, so those are tested before.
+        yield CheckStep(berkeley.run, {"S8"}, tries=1)
         yield CheckStep(lambda: self._first.send_invalid_requests("publish"), {"S1"})
         # This comes last, because the server may keep the channel `servers` and the huge clock value.
         yield CheckStep(self._send_harmful_requests, {"S13"}, tries=1)
@@ -111,6 +117,8 @@ class ServerSteps:
                 recorder.record_action(
                     "published", service="message", topic=group.other, user=group.user, token=token, tokens=token
                 )
+            else:
+                recorder.record_action("direct refused")
 
     def _is_published(self, token: str, seconds: float) -> bool:
         return bool(token) and self._recorder.wait(seconds, lambda record: record.publications(token))
@@ -135,7 +143,8 @@ class ServerSteps:
             (_("a channel that already exists"), "channels", "channel", {"channel": self._group.channel}),
         ]
         for description, demand, service, fields in requests:
-            if demand in self._job.edition.demands and self._first.ask(service, **fields) is not None:
+            if demand in self._job.edition.demands:
+                self._first.ask(service, **fields)
                 self._recorder.record_action(
                     "impossible", self._first.sender.last_exchange, what=description, demand=demand
                 )
@@ -178,10 +187,14 @@ class ServerSteps:
             recorder.pause(1.0)
             lost_kind = self._first_incomplete_list()
         evidence = first.sender.last_exchange
-        # A message not found on disk counts as lost, unless the server returns it for `history`, or it may be stored in
-        # an unreadable format (it was never found, but the files changed).
-        if not lost_kind and token and not is_on_disk(root, token) and (was_saved or not has_grown):
-            lost_kind = "" if group.has_in_history(first, token) else "messages"
+        unseen = "" if len(evidence) > 1 else "lists"
+        if not lost_kind and self._publishes and not self._has_message(token):
+            # A message that was never found, although the files changed, may be stored in an unreadable format.
+            may_be_unreadable = has_grown and not was_saved
+            if not token or may_be_unreadable:
+                unseen = "messages"
+            else:
+                lost_kind = "messages"
         doubt = next((line for line in screen.splitlines() if is_environment_error(line)), "") or _looked_up_database(
             group
         )
@@ -190,10 +203,17 @@ class ServerSteps:
             evidence,
             lost=lost_kind,
             saved=saved,
+            unseen=unseen,
             user=group.user,
             channel=group.channel,
             doubt=last_error(doubt),
         )
+
+    def _has_message(self, token: str) -> bool:
+        """Whether the first copy has a message in its files, or returns it for `history`."""
+        first = self._first
+        assert first.program is not None
+        return bool(token) and (is_on_disk(first.program.root, token) or self._group.has_in_history(first, token))
 
     def _first_incomplete_list(self) -> str:
         """Return "users" or "channels" if that list lacks the name that `_begin` stored; else an empty string."""
@@ -211,10 +231,11 @@ class ServerSteps:
         )
         if reply is not None and outcome_of(reply):
             self._recorder.record_action("reserved name", first.sender.last_exchange)
-        first.ask_unspecified(first.sender.encode_request("users", {}, 2**62))
+        replies = [reply, first.ask_unspecified(first.sender.encode_request("users", {}, 2**62))]
         if first.ask_unspecified(first.sender.encode_request("users", {}, first.sender.clock)) is not None:
             self._recorder.record_action("huge clock", first.sender.last_exchange[1:])
-        self._recorder.record_action("poisoned")
+            if None not in replies:
+                self._recorder.record_action("poisoned")
 
 
 def _has_heartbeats(record: ProgramRecord) -> bool:

@@ -25,7 +25,7 @@ from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
 from coreto.texts import _
 from coreto.tools.capture.meaning.words import WORDS
-from coreto.tools.check.dialects import server_name
+from coreto.tools.check.dialects import coordinator_in, server_name, without_extras
 from coreto.tools.check.program_record import ProgramMessage, ProgramRecord, content_of, number_at
 from coreto.tools.check.programs.network import TcpSegment
 from coreto.tools.check.programs.recorder import CheckRecorder
@@ -50,6 +50,7 @@ as `clock` or `hora`, or else the string `time`. The short keys `op` and `cmd` c
 _NUMBER = re.compile(rb"(?<=\w)(?:[\xcb\xcf\xd3].{8}|[\xca\xce\xd2].{4}|[\xcd\xd1]..)", re.S)
 """Matches a MessagePack number after its key. Numbers are removed before `_TIME` is searched for, because the bytes of
 a timestamp occasionally happen to spell a short word."""
+_ELECTION = re.compile(WORDS["election"].encode(), re.I)
 
 LATE_SECONDS = 2.0
 """Ignore the first heartbeat within this time after a kill: it may already have been in flight."""
@@ -104,9 +105,8 @@ class StandInReference(Worker):
         for *route, raw in self.receive(self._socket, DRAIN_MAX):
             request = content_of(raw)
             self._clock = max(self._clock, min(number_at(request) or 0, 2**31)) + 1
-            reply = write(
-                read(raw).shape, request.service, self._serve(request.service, request.data), self._clock, time.time()
-            )
+            data = self._serve(request.service, request.data)
+            reply = without_extras(write(read(raw).shape, request.service, data, self._clock, time.time()))
             for frame, sent in ((raw, True), (reply, False)):
                 message = ProgramMessage(
                     time=0.0, program="server", hop="reference", sent=sent, frames=(frame,), connection=route[0].hex()
@@ -184,20 +184,37 @@ class StandInBroker:
 
 
 class PacketSniffer:
-    """Captures the packets that reveal each copy's name and whether the copies synchronise their clocks."""
+    """Captures the packets that reveal each copy's name, and the copies' time requests and elections."""
 
     def __init__(self, is_with_reference: Callable[[TcpSegment], bool]) -> None:
         """`is_with_reference` uses a packet's addresses to identify traffic to or from the reference. The record can't
         be used for this, because packets are seen before the reference records their messages."""
         self._is_with_reference = is_with_reference
         self._ranks: list[TcpSegment] = []
-        self._times: list[bytes] = []
+        self._times: list[TcpSegment] = []
+        self._elections: list[bytes] = []
 
     def on_packet(self, packet: TcpSegment) -> None:
         if b"rank" in packet.payload and b"list" not in packet.payload and len(self._ranks) < PACKETS_MAX:
             self._ranks.append(packet)
         if len(self._times) < PACKETS_MAX and _is_about_time(packet.payload) and not self._is_with_reference(packet):
-            self._times.append(packet.payload)
+            self._times.append(packet)
+        is_about_election = _ELECTION.search(_NUMBER.sub(b"\0", packet.payload))
+        if is_about_election and len(self._elections) < PACKETS_MAX and not self._is_with_reference(packet):
+            self._elections.append(packet.payload)
+
+    def forget_time_messages(self) -> None:
+        self._times = []
+
+    def clock_packets(self) -> list[TcpSegment]:
+        """Return the assignment's time requests, and their replies."""
+        return [packet for packet in self._times if _CLOCK.search(packet.payload)]
+
+    def has_election_request(self, record: ProgramRecord) -> bool:
+        """Whether a copy has sent another a message about an election, other than the winner's announcement."""
+        announcements = filter(coordinator_in, record.messages("proxy", sent=True))
+        other_frames = {message.frames[-1] for message in (*announcements, *record.messages("broker", sent=True))}
+        return any(not any(frame in payload for frame in other_frames if frame) for payload in self._elections)
 
     def name_at(self, address: str, record: ProgramRecord) -> str:
         """Return the server name in the latest rank request from `address`, or an empty string."""
@@ -210,7 +227,7 @@ class PacketSniffer:
     def time_exchange(self, record: ProgramRecord) -> str:
         """Return `clock` if the copies exchange the time as the assignment specifies, `other` if they use different
         names, and an empty string otherwise."""
-        payloads = list(self._times)
+        payloads = [packet.payload for packet in self._times]
         if not payloads:
             return ""
         # The sniffer also sees the replies to the checker's own requests, which may have a field `time`.

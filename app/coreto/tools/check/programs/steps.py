@@ -66,7 +66,8 @@ def _run_until_certain(job: CheckJob, step: CheckStep, recorder: CheckRecorder) 
         if not attempts_left or not concerned or not recorder.was_busy:
             break
         verdicts = judge(RULES[job.kind], recorder.snapshot(), job.edition, concerned)
-        if not {verdict.result for verdict in verdicts} & {"wrong", "fragile", "no verdict"}:
+        results = {verdict.result for verdict in verdicts if verdict.rule in concerned}
+        if not results & {"wrong", "fragile", "no verdict"}:
             break
         recorder.drop_step()
 

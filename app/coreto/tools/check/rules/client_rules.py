@@ -384,8 +384,23 @@ def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
                 writer=printable(name),
             )
             yield Violation(sentence, (message,), key, fix=_(C8.advice))
+    if refusal := login_refusal(record):
+        raise NotSeenError(refusal)
     if not names:
         raise NotSeenError
+
+
+def login_refusal(record: ProgramRecord) -> str:
+    """Return a sentence if the server refused every login of the client, and otherwise an empty string."""
+    logins = [call for call in record.calls("broker") if _service(call.request) == "login"]
+    replies = [body_of(call.reply) for call in logins if call.reply]
+    if not replies or any(outcome_of(reply) is not False for reply in replies):
+        return ""
+    return _(
+        "The server refused the login as {name}: {reason}",
+        name=printable(repr(meaning_of(logins[-1].request).data.get("user"))),
+        reason=printable(replies[-1].data.get("description") or replies[-1].data, 200),
+    )
 
 
 def _name_list(names: set[str]) -> str:
@@ -437,6 +452,9 @@ def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
         ):
             fix = _("subscribe your SUB socket to the channel's name")
             yield Violation(_("The client joined a channel, but did not subscribe to it."), fix=fix)
+    if not set(topics) - {name, "servers"}:
+        sentence = _("The client never subscribed to a channel, and the checker could not make it join one.")
+        yield Violation(sentence, result="no verdict")
     for action in record.actions("joins by creating"):
         sentence = _("The client uses 'channel' to join a channel, and gives up if the channel already exists.")
         yield Violation(

@@ -4,7 +4,8 @@ A rule's function reads a `ProgramRecord`: the program's messages and output, an
 determines the result:
 
     yields nothing                ok
-    yields a `Violation`          the rule's default result, usually wrong; yield the clearest violation first
+    yields a `Violation`          the rule's default result, usually wrong; yield the clearest violation first. With the
+                                  result "no verdict", it says what was not seen, and blocks no other rule
     raises `NotSeenError`         no verdict: the situation that the rule tests never arose
     raises `NotApplicableError`   the rule is omitted from the report
 
@@ -65,7 +66,8 @@ def judge(
     rules: Iterable[ProgramRule], record: ProgramRecord, edition: Edition, only_rules: Sequence[str] = ()
 ) -> tuple[ProgramVerdict, ...]:
     """Return the verdict of every rule that applies to this program. If `only_rules` is not empty, return only the
-    verdicts of the rules with these numbers. A rule must come after the rules that it needs."""
+    verdicts of the rules with these numbers, and of the failed rules that kept them from being tested. A rule
+    must come after the rules that it needs."""
     # The `Rule.only_for` values that match this program; "" matches every program.
     kinds = {"", "bot" if record.actions("bot") else "person", "copies" if record.actions("several") else ""}
     verdicts: list[ProgramVerdict] = []
@@ -78,7 +80,11 @@ def judge(
             verdicts.append(verdict)
             if blocks:
                 failed_rules.add(rule.number)
-    chosen_verdicts = (verdict for verdict in verdicts if not only_rules or verdict.rule in only_rules)
+    shown_rules = set(only_rules or (verdict.rule for verdict in verdicts))
+    for verdict in reversed(verdicts):
+        if verdict.rule in shown_rules:
+            shown_rules.update(verdict.needs)
+    chosen_verdicts = (verdict for verdict in verdicts if verdict.rule in shown_rules)
     return tuple(sorted(chosen_verdicts, key=lambda verdict: int(verdict.rule[1:])))
 
 
@@ -128,15 +134,15 @@ def _without_verdict(verdict: ProgramVerdict, record: ProgramRecord, cause: str)
 
 
 def _worst_violation(rule: ProgramRule, record: ProgramRecord, edition: Edition) -> Violation | None:
-    """Return the first violation whose result is `wrong` in this edition. If there is none, return the first `fragile`
-    or `differs` violation."""
-    remark = None
+    """Return the first violation whose result is `wrong` in this edition. If there is none, return the first that says
+    "no verdict", or else the first `fragile` or `differs` violation."""
+    remarks = []
     for violation in rule.judge(record):
         if (violation.result or rule.result) != "wrong":
-            remark = remark or violation
+            remarks.append(violation)
         elif (violation.demand or rule.demands[0]) in edition.demands:
             return violation
-    return remark
+    return min(remarks, key=lambda remark: remark.result != "no verdict", default=None)
 
 
 def _why_not_seen(record: ProgramRecord) -> str:

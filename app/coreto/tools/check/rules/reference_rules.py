@@ -41,7 +41,7 @@ def _gives_unique_ranks(record: ProgramRecord) -> Iterator[Violation]:
                 sentence = _("'{name}' and '{other}' both got rank {rank}.", name=name, other=other_name, rank=rank)
                 yield Violation(sentence, (message, answer), "rank", fix=_(R1.advice))
         ranks[name] = rank, answer
-    if not ranks:
+    if len(ranks) < 2 or len(record.actions("ranked")) == len(ranks):  # no second name, or none that asked again
         raise NotSeenError
 
 

@@ -36,7 +36,7 @@ from coreto.tools.check.rules.advice import (
     has_tried,
     with_tried_ports,
 )
-from coreto.tools.check.rules.group_rules import S7, S8, S9, S11
+from coreto.tools.check.rules.group_rules import S7, S8, S9, S11, UNREADABLE_MESSAGES
 from coreto.tools.check.rules.judging import NotApplicableError, NotSeenError, Violation
 from coreto.tools.check.rules.rule import Rule
 from coreto.wire.limits import CLOCK_MAX
@@ -304,7 +304,11 @@ def _refuses_impossible_requests(record: ProgramRecord) -> Iterator[Violation]:
     """Check that the server rejects messages to unknown channels or users. The assignment doesn't say whether a channel
     may be created twice, so accepting a duplicate channel is only reported as `differs`."""
     for action in record.actions("impossible"):
-        if outcome_of(body_of(action.evidence[-1])):
+        outcome = outcome_of(body_of(action.evidence[-1])) if len(action.evidence) > 1 else None
+        if outcome is None:
+            sentence = _("{what}: there was no reply with a status.", what=action.details["what"])
+            yield Violation(sentence, action.evidence, result="no verdict")
+        elif outcome:
             sentence = _("{what}: the reply reported success.", what=action.details["what"])
             is_open = action.details["demand"] == "channels"
             fix = _("reply 'erro' if the channel already exists") if is_open else _(S4.advice)
@@ -363,6 +367,8 @@ def _publishes(record: ProgramRecord) -> Iterator[Violation]:
         elif body_of(delivered[0]).encoding != "msgpack":
             sentence = _("A publication was not in MessagePack.")
             yield Violation(sentence, (delivered[0],), demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
+    if record.actions("direct refused"):
+        yield Violation(_("The server accepted no direct message, so none could be published."), result="no verdict")
 
 
 def _why_not_delivered(record: ProgramRecord, topic: str, token: str) -> Violation:
@@ -467,6 +473,10 @@ def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
             service=lost_kind,
         )
         yield Violation(sentence, action.evidence[1:], lost_kind, fix=fix)
+    elif action.details["unseen"] == "messages":
+        raise NotSeenError(_(UNREADABLE_MESSAGES))
+    elif action.details["unseen"]:
+        raise NotSeenError(_("After the restart, the server did not answer the request for its lists."))
 
 
 S10 = Rule(
@@ -490,7 +500,10 @@ def _keeps_private(record: ProgramRecord) -> Iterator[Violation]:
     if not actions:
         raise NotApplicableError
     topic = actions[0].details["topic"]
-    for message in record.publications(actions[0].details["token"]):
+    publications = record.publications(actions[0].details["token"])
+    if not publications:
+        raise NotSeenError(_("No direct message was published."))
+    for message in publications:
         if topic not in topic_of(message):
             sentence = _(
                 "A direct message for '{topic}' was also published on '{found}'.",
@@ -526,6 +539,8 @@ def _resists_harmful_requests(record: ProgramRecord) -> Iterator[Violation]:
                 "A request had the clock value 2^62, and now the server's own clock reads {clock}.", clock=clock
             )
             yield Violation(sentence, action.evidence, "clock", fix=_("ignore a clock value far above your own"))
+    if not record.actions("poisoned"):
+        yield Violation(_("The server did not answer one of these requests."), result="no verdict")
 
 
 S13 = Rule(
@@ -541,7 +556,7 @@ S13 = Rule(
     judge=_resists_harmful_requests,
     needs=("S2",),
     result="fragile",
-    required_action="poisoned",
+    required_action="huge clock",
 )
 
 SERVER_RULES = (S1, S2, S3, S4, S5, S6, S7, S8, S9, S10, S11, S12, S13)

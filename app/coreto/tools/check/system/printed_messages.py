@@ -125,12 +125,16 @@ def handled_by(facts: Facts, name: str) -> list[Message]:
 
 def printed_clock_values(facts: Facts) -> Iterator[Printout]:
     """Yield a `Printout` for each kind of message that a bot or server sent or received. A message counts as printed if
-    its Lamport timestamp is in the log: timestamps are distinct, and numbers survive any formatting."""
+    its Lamport timestamp, which survives any formatting, is in a line from that moment. Elsewhere in the log, the same
+    number may be another program's clock, a counter or a port."""
     for name in (*facts.bots, *facts.servers):
         if not has_complete_log(facts, name):
             continue
         log = facts.log(name)
-        numbers = {number for entry in log for number in _WHOLE_NUMBER.findall(entry.text)}
+        print_times: dict[str, list[float]] = {}
+        for entry in log:
+            for number in _WHOLE_NUMBER.findall(entry.text):
+                print_times.setdefault(number, []).append(entry.time)
         times = [entry.time for entry in log]
         printouts_by_kind: dict[object, Printout] = {}
         for message in handled_by(facts, name):
@@ -138,7 +142,10 @@ def printed_clock_values(facts: Facts) -> Iterator[Printout]:
                 continue
             kind = message.sender == name, message.pattern, facts.meaning.shape(message.wire)
             printout = printouts_by_kind.setdefault(kind, Printout(name, [], [], []))
-            if str(clock) in numbers:
+            # A buffered line appears with the program's next output, however late that is.
+            next_output_time = times[min(bisect(times, message.time + LAG_SECONDS), len(times) - 1)] if times else 0.0
+            since, until = message.time - LAG_SECONDS, next_output_time + LAG_SECONDS
+            if any(since <= time <= until for time in print_times.get(str(clock), ())):
                 printout.in_log.append(message)
                 continue
             _run_start, run_end = _run_span(facts, name, message.time)

@@ -17,7 +17,7 @@ from coreto.texts import N_, _
 from coreto.tools.capture.corrections import NO_CORRECTIONS, Corrections
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.check.editions import PARTS_MAX, Edition
-from coreto.tools.check.rules.rule import Result, Verdict, parts_of
+from coreto.tools.check.rules.rule import Verdict, parts_of
 from coreto.tools.check.rules.system.availability import fault_costs
 from coreto.tools.check.rules.system.judging import conclusions, explanations, findings_about_group
 from coreto.tools.check.rules.system.rule import Conclusion, SystemRule, name_list
@@ -106,12 +106,6 @@ class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
     """The tap's findings, excluding those caused by the checker."""
     pictures: dict[str, str] = {}
     """Each verdict's SVG diagram, keyed by rule. Included in HTML reports but not in JSON."""
-
-    def count(self, result: str) -> int:
-        return sum(verdict.result == result for verdict in self.verdicts)
-
-    def results(self) -> dict[str, Result]:
-        return {verdict.rule: verdict.result for verdict in self.verdicts}
 
 
 def judge(

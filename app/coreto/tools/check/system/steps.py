@@ -33,7 +33,13 @@ from coreto.tools.check.system.step_actions import (
     REPLY_SECONDS,
     CheckClient,
 )
-from coreto.tools.check.system.stored_data import disk_scans, marked_writes, stored_by, unstored_calls
+from coreto.tools.check.system.stored_data import (
+    disk_scans,
+    marked_writes,
+    posts_after_restarts,
+    stored_by,
+    unstored_calls,
+)
 from coreto.tools.check.system.timeline import Endpoint, Outage
 from coreto.tools.compose.plan import VISITOR
 
@@ -91,6 +97,8 @@ class SystemSteps(CheckClient):
             self._ask_every_server("login")  # a server that didn't load its file at startup will now overwrite it
             self._scan_disks_until(SETTLE_SECONDS, [victim], self._has_caught_up)
             self._try_the_election_again()
+            if self._replicates():
+                self._scan_disks_until(SETTLE_SECONDS + POLL_SECONDS, self._facts.servers, self._has_replicated_again)
         self._isolate_a_server()
         self._wait_until(printed_messages.PRINT_SECONDS, self._all_had_time_to_print)
         self._wait_until(SILENT_SECONDS, lambda: not self._is_bot_falling_silent())
@@ -559,6 +567,11 @@ class SystemSteps(CheckClient):
     def _replicates(self) -> bool:
         """Whether the edition requires replication, and the writes from before the first fault reached every server."""
         return "replication" in self._demands and bool(self._facts.marked_posts()) and self._all_is_stored()
+
+    def _has_replicated_again(self) -> bool:
+        """Whether the messages that were sent after a restart have reached every server."""
+        posts = list(posts_after_restarts(self._facts))
+        return not any(unstored_calls(self._facts, server, posts) for server in self._facts.servers)
 
     def _have_stored_posts_since(self, servers: Iterable[str], since: float) -> bool:
         return not any(unstored_calls(self._facts, server, self._facts.marked_posts(since)) for server in servers)

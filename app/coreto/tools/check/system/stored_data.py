@@ -17,6 +17,9 @@ from coreto.tools.check.system.record import DiskScan, StoredFile
 from coreto.tools.check.system.requests import ClientCall
 from coreto.tools.check.system.timeline import NEVER
 
+WARM_UP_CALLS = 3
+"""A server that has answered this many requests has had the time to connect to the others."""
+
 
 def disk_scans(facts: Facts, server: str = "", since: float = 0.0, until: float = NEVER) -> list[DiskScan]:
     """Return the file scans in a time range, for one server or all. Scans after the final restart of all servers are
@@ -114,6 +117,18 @@ def first_use_time(facts: Facts, call: ClientCall) -> float:
 def marked_writes(facts: Facts) -> list[ClientCall]:
     """Return everything that the checker asked the servers to store."""
     return [*marked_name_calls(facts, "login"), *marked_name_calls(facts, "create"), *facts.marked_posts()]
+
+
+def posts_after_restarts(facts: Facts) -> dict[ClientCall, str]:
+    """Return the checker's messages that were accepted while all servers were up again, each with the server that had
+    been restarted. A server counts as up and connected once it has answered a few requests."""
+    posts: dict[ClientCall, str] = {}
+    for outage in facts.kill_outages:
+        served_calls = facts.answered_calls(outage.name, outage.until, outage.next_fault_time)
+        if len(served_calls) > WARM_UP_CALLS:
+            since = served_calls[WARM_UP_CALLS].request.time
+            posts |= dict.fromkeys(facts.marked_posts(since, outage.next_fault_time), outage.name)
+    return posts
 
 
 def shared_files(facts: Facts) -> list[StoredFile]:

@@ -28,6 +28,8 @@ SHIFT_SECONDS_MIN = 20.0
 """A reply counts as shifted while it is this far ahead."""
 MOVE_SECONDS_MIN = 2.0
 """A follower may take an average, so its clock need only move this far."""
+BACK_SECONDS_MIN = 15.0
+"""A clock has moved back only beyond this, because a delayed message also looks a few seconds behind."""
 ZONE_SECONDS = 900
 """Time zones differ by multiples of this. A timestamp may be in any zone, so only the remainder is compared."""
 CONTEXT_BYTES = 8
@@ -46,6 +48,10 @@ class ShiftReaction(NamedTuple):
     @property
     def has_moved(self) -> bool:
         return self.seconds > MOVE_SECONDS_MIN
+
+    @property
+    def has_moved_back(self) -> bool:
+        return self.seconds < -BACK_SECONDS_MIN
 
 
 def overwrites(reply: Message, now: float) -> list[Overwrite]:
@@ -146,12 +152,15 @@ def _reaction(facts: Facts, reply: Message) -> ShiftReaction | None:
     }
     leads_before = [lead for message, lead in leads.items() if message.time < reply.time]
     messages_after = [message for message in leads if message.time > reply.time + READ_SECONDS]
-    if not leads_before or not any(
-        message.pattern == "reply" or message.receiver in facts.hosts_with_role("broker") for message in messages_after
-    ):
+    brokers = facts.hosts_with_role("broker")
+    answers = [message for message in messages_after if message.pattern == "reply" or message.receiver in brokers]
+    if not leads_before or not answers:
         return None
     furthest = max(messages_after, key=leads.__getitem__)
-    return ShiftReaction(reply, furthest, leads[furthest] - max(leads_before))
+    reaction = ShiftReaction(reply, furthest, leads[furthest] - max(leads_before))
+    # A server may take a moment to apply the time, so a step back shows in its latest answer.
+    latest = ShiftReaction(reply, answers[-1], leads[answers[-1]] - max(leads_before))
+    return latest if latest.has_moved_back and not reaction.has_moved else reaction
 
 
 def _seconds_ahead(message: Message) -> list[float]:

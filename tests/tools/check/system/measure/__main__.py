@@ -10,6 +10,7 @@ from contextlib import suppress
 
 from tests.tools.check.system.measure.seeds import case_of, outcomes, recording_of, report_of
 from tests.tools.check.system.measure.world import BEGAN
+from tests.tools.check.system.results import results_by_rule
 
 
 def share(part, rest):
@@ -20,7 +21,7 @@ def measure(case, counts, *, is_verbose):
     """Count the outcomes of a case, print the bad ones, and return the simulated seconds that its check took."""
     recording = recording_of(case)
     report = report_of(recording)
-    found = list(outcomes(case, report.results()))
+    found = list(outcomes(case, results_by_rule(report)))
     counts.update(found)
     faults = {rule: outcome for rule, outcome in reversed(found) if outcome not in ("found", "verdict")}
     if faults or is_verbose:

@@ -159,6 +159,7 @@ class Server(Program):
         if self.has("first-return-lost") and self.name == "s2" and self.records and not self.net.read("/tmp/back"):
             self.coordinator = self.name
             self.net.write("/tmp/back", b"1")
+        self.was_restarted = bool(self.records)
         if not self.has("no-reference"):
             self.ask("reference", 5559, "rank", user=self.name)
         if not self.has("no-proxy"):
@@ -200,7 +201,8 @@ class Server(Program):
     def store(self, *words):
         record = "|".join(words)
         self.keep(record)
-        if not self.has("no-proxy") and not (self.has("no-replication") and words[0] == "publish"):
+        is_kept_back = self.has("no-replication") or (self.has("no-copies-after-restart") and self.was_restarted)
+        if not self.has("no-proxy") and not (is_kept_back and words[0] == "publish"):
             self.net.publish("copy", self.pack("copy", records=[record], channel=words[1]))
 
     def named(self, kind):
@@ -268,7 +270,7 @@ class Server(Program):
         elif self.coordinator != self.name and not self.has("no-sync") and not self.is_late():
             reply = self.ask(self.coordinator, 5570, "clock")
             if reply and not self.has("ignores-time"):
-                self.correction = round(reply["time"] - self.net.now())
+                self.correction = round(reply["time"] - self.net.now()) * (-1 if self.has("wrong-sign") else 1)
             if not reply and not self.has("no-election"):
                 self.elect()
 

@@ -154,8 +154,17 @@ def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> 
             )
             return wrong(sentence, *(facts.competing_claims(outage.until)[server] for server in sorted(claimants)[:2]))
         return question(sentence, winner.message)
-    if len(survivors) > 1 and not facts.election_calls and not facts.unrecognised_peer_messages:
-        return differs(sentence + " " + _("No server ever sent an election request to another."), winner.message)
+    new_claimants = {claim.server for claim in _self_announcements(facts, outage.since, outage.until)} & claimants
+    if len(new_claimants) > 1 and nobody_follows:
+        reason = _(
+            "But each of these servers announced itself, and none followed another: {names}.",
+            names=name_list(new_claimants),
+        )
+        return question(f"{sentence} {reason}", winner.message, needs="P27")
+    # A sole survivor has nobody to ask, so an election at any other time counts too.
+    if not facts.election_calls:
+        reason = _("But no election request between the servers was recognised.")
+        return question(f"{sentence} {reason}", winner.message, *facts.unrecognised_peer_messages[-2:])
     return ok(sentence, winner.message)
 
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from coreto.texts import _
 from coreto.tools.capture.meaning.content import Message
+from coreto.tools.check.rules.group_rules import SIGN_ADVICE
 from coreto.tools.check.rules.system.reference import judge_interval
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
@@ -153,7 +154,13 @@ def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
     sentence = _("Time requests: {count}.", count=len(requests)) + " "
     if not (follower_reactions := reactions(facts)):
         sentence += _("The checker did not test whether the servers correct their clocks.")
-        return ok(sentence, requests[-1], *facts.replies_to(requests)[-1:], cases=len(requests))
+        return question(sentence, requests[-1], *facts.replies_to(requests)[-1:])
+    if opposite := [reaction for reaction in follower_reactions if reaction.has_moved_back]:
+        sentence += _(
+            "The checker moved the coordinator's time forward, and the timestamps from {names} went back.",
+            names=name_list(reaction.reply.receiver for reaction in opposite),
+        )
+        return wrong(sentence, opposite[0].reply, opposite[0].later_message, fix=_(SIGN_ADVICE))
     if unmoved := [reaction for reaction in follower_reactions if not reaction.has_moved]:
         sentence += _(
             "The checker moved the coordinator's time forward, but the timestamps from {names} did not follow. Does "
