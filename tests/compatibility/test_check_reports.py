@@ -33,10 +33,10 @@ VERDICTS = {
     "system-3.record": OF_PART_1,
     "system-4441832d.record": OF_PART_1,
     "system-4b4d2ac1.record": {
-        "ok": "P1 P2 P3 P4 P5 P6 P9 P10 P12 P13 P14 P16 P18 P19 P20 P21 P22 P24 P26 P27 P28 P29 P30 P31 P33",
+        "ok": "P1 P2 P3 P4 P5 P6 P9 P10 P12 P13 P14 P16 P18 P19 P20 P21 P22 P24 P26 P28 P29 P30 P31 P33",
         "wrong": "P17 P23 P25",
         "fragile": "P32",
-        "no verdict": "P11",
+        "no verdict": "P11 P27",
     },
 }
 """A teacher may have graded by these. A commit that changes one says why the new verdict is truer."""
@@ -92,26 +92,22 @@ def test_checking_a_recording_from_an_old_release_gives_the_same_json_keys_and_f
     assert {"system.record", "replay.jsonl", "report.html"} <= {path.name for path in tmp_path.iterdir()}
 
 
-def table(**how):
+def table():
     """Return the table of a group that follows every rule."""
     verdicts = tuple(Verdict(rule=rule, result="ok") for rule in EVERY_RULE)
     group = GroupResults("g1", (CheckReport("client", 1, verdicts),))
-    return list(csv.reader(folder_csv([group], read_weights(None), **how).splitlines()))
+    return list(csv.reader(folder_csv([group], read_weights(None)).splitlines()))
 
 
-@pytest.mark.parametrize(
-    ("how", "counts", "points"),
-    [({}, {"C": 17, "S": 13, "R": 4, "P": 33}, len(EVERY_RULE)), ({"older": True}, {"C": 16, "S": 13, "R": 4}, None)],
-    ids=["4b4d2ac1", "048bf916"],
-)
-def test_class_csv_columns_keep_their_order_and_new_ones_are_appended(how, counts, points):
+def test_class_csv_columns_keep_their_order_and_new_ones_are_appended():
+    counts = {"C": 17, "S": 13, "R": 4, "P": 33}
     rules = [f"{letter}{number + 1}" for letter, count in counts.items() for number in range(count)]
     columns = ["group", *rules, "wrong", "fragile", "points", "note"]
     columns += ["points_min", "points_max", "points_total", "open", "teacher"]
-    heads, row = table(**how)
+    heads, row = table()
     assert heads[: len(columns)] == columns
     assert sorted(heads[len(columns) :]) == sorted(set(EVERY_RULE) - set(rules))
-    assert row[heads.index("points")] == str(points or len(EVERY_RULE) - 1)  # the older form does not count C17
+    assert row[heads.index("points")] == str(len(EVERY_RULE))
 
 
 def test_grading_decisions_file_in_format_1_is_still_readable():
