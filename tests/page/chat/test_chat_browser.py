@@ -305,6 +305,7 @@ def test_direct_message_that_is_refused_and_sent_again_stays_in_the_list(room, w
 def test_phone_chat_collapses_long_messages_keeps_drafts_and_supports_the_back_button(room, window):
     page = (rui := window(room[1]).enter("rui souza")).page
     rui.type("/join longas")
+    rui.page.click("dialog button.primary")
     rui.is_in("# longas")
     rui.say("antes")
     rui.type("linha\n" * 200)

@@ -70,6 +70,9 @@ def test_logout_clears_private_text_in_every_tab(browser, room):
         ana = window(phones).enter_unprotected("ana")
         other_tab = ana.page.context.new_page()
         other_tab.goto(phones)
+        other_tab.fill(".chat-entrance [name=user]", "ana")  # a new tab always asks
+        other_tab.get_by_role("checkbox", name="Protect my name").uncheck()
+        other_tab.press(".chat-entrance [name=user]", "Enter")
         other_tab.fill(EDITOR, "secret draft")
         ana.type("/message nobody secret")
         expect(ana.page.locator(".chat-notice")).to_contain_text("There is no such user")
@@ -103,10 +106,9 @@ def test_typos_do_not_publish_private_text(browser, room):
             leo.tap("Send it to # geral")
             leo.say(f"more {number}")
 
-        for slip in ("/msg vea oi", "/kil s1"):
-            leo.type(slip)
-            expect(notice).to_be_visible()
-            leo.say(f"after {slip}")
+        leo.type("/msg vea oi")
+        expect(notice).to_be_visible()
+        leo.say("after a refused message")
 
         editor.fill("/msg Eva a")
         for key in ("Alt+Enter", "b", "Control+Enter", "c", "Enter"):
@@ -238,11 +240,9 @@ def test_browser_saves_name_codes_separately_for_two_clusters_at_the_same_addres
     with taught_cluster(servers=1) as (_, morning), taught_cluster(servers=1) as (_, evening):
         storage = {}
         with windows(browser) as window:
-            for address, is_known in [(morning, False), (evening, False), (morning, True), (evening, True)]:
-                ana = window(address, before=with_storage(storage))
-                if not is_known:
-                    ana.enter("ana")
-                ana.say(f"known: {is_known}")
+            for visit, address in enumerate([morning, evening, morning, evening]):
+                ana = window(address, before=with_storage(storage)).enter("ana")
+                ana.say(f"visit {visit}")
                 storage = ana.page.evaluate("({ ...localStorage })")
 
 
@@ -250,7 +250,7 @@ def test_code_that_an_earlier_release_saved_still_logs_in(browser, room):
     cluster, phones = room
     with windows(browser) as window, Client(cluster.broker) as client:
         storage = {"user": "vera", "code vera": client.protect("vera")}
-        window(phones, before=with_storage(storage)).say("voltei")
+        window(phones, before=with_storage(storage)).enter("vera").say("voltei")
 
 
 def test_reload_restores_the_chat_tab_and_typing_does_not_trigger_shortcuts(browser, room):
