@@ -66,7 +66,7 @@ def test_usage_error_is_one_sentence(run_cli, arguments):
     assert "Traceback" not in finished.stderr
 
 
-@pytest.mark.parametrize(("flag", "source"), [("--join", "`coreto up` printed"), ("--teacher", "/invite teacher")])
+@pytest.mark.parametrize(("flag", "source"), [("--join", "/invite server"), ("--teacher", "/invite teacher")])
 def test_error_for_a_mistyped_code_says_where_the_code_is_shown(run_cli, flag, source):
     finished = run_cli("up", flag, "abc")
     assert finished.returncode == 2

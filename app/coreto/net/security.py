@@ -54,7 +54,7 @@ class KeyCodeError(ValueError):
     """Raised if a join code is not valid."""
 
     def __str__(self) -> str:
-        return _("This is not a join code: copy the whole line that `coreto up` printed, or see `coreto key`.")
+        return _("This is not a join code: copy it from /invite server or `coreto key`.")
 
 
 class ClusterKey(msgspec.Struct, frozen=True):
