@@ -23,6 +23,7 @@ CHANNEL = "geral"
 CODE = r"\b([a-z2-7]{32})\b"
 NAME_QUESTION = "people you invite"
 """Before the first invitation, the teacher is asked to protect their name."""
+VOTE_QUESTION = "Type yes to let"
 
 
 class Window:
@@ -63,6 +64,8 @@ class Window:
         os.write(self._ours, f"{line}\n".encode())
         if line.startswith("/invite") and self.shows(f"{pattern}|{NAME_QUESTION}")[0] == NAME_QUESTION != pattern:
             return self.type("n", pattern)
+        if line.startswith("/promote") and self.shows(f"{pattern}|{VOTE_QUESTION}")[0] == VOTE_QUESTION:
+            return self.type("yes", pattern)
         return self.shows(pattern)
 
     def signal(self, number):
