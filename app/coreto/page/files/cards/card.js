@@ -19,9 +19,6 @@ import { presenter, send, showCard } from "./presenter.js";
 
 const UNREMARKED_VOTES_MAX = 3; // more votes from one address are pointed out
 
-/** The page that shows one of our source files. @param {string} file its path in the package */
-export const sourceAddress = (file) => `manual/app/coreto/${file}?lang=${language()}`;
-
 /** Shows or hides the parts of a lens that the card is not about. */
 export function DetailsButton() {
   const toggle = () => {
@@ -92,9 +89,9 @@ function AddressWarning({ shown: { most_from_one: most, is_one_each: isOneEach }
 /** The class's part of a card. The bars come with the answer, so that nobody votes with the crowd. @param {{ card: Card, shown: Presented }} props */
 export function Voting({ card, shown }) {
   const count = shown.votes.reduce((sum, votes) => sum + votes, 0);
-  const turnout = lessonTexts().voted(count, Math.max(count, page.here.phones ?? 0));
+  const voters = Math.max(count, page.here.phones ?? 0);
   const isVote = card.choices.length > 0;
-  return html`${isInviting() && html`<div class="lesson-invitation">${mayPresent() && html`<${CardInvitation} />`}${isVote && html`<b role="status">${turnout}</b>`}</div>`}
+  return html`${isInviting() && html`<div class="lesson-invitation">${mayPresent() && html`<${CardInvitation} />`}${isVote && voters > 0 && html`<b role="status">${lessonTexts().voted(count, voters)}</b>`}</div>`}
     ${!isOpen() && count > 0 && html`<${Tally} card=${card} votes=${shown.votes} />`}
     ${isVote && html`<${AddressWarning} shown=${shown} />`}`;
 }
@@ -117,7 +114,7 @@ export function Sheet({ lesson }) {
 export const CodeLink = ({ term, label }) =>
   term.is_link_dead
     ? html`<span class="soft lesson-dead-link">${lessonTexts().deadLink(label)}</span>`
-    : html`<a href="code?file=${term.code}" target="_blank">${label}</a>`;
+    : html`<a href="manual/app/coreto/${term.code}?lang=${language()}" target="_blank">${label}</a>`;
 
 /** @param {{ lesson: import("./types.js").Lesson }} props */
 export function Terms({ lesson: { terms } }) {

@@ -8,7 +8,7 @@ import { ExercisesOf } from "../learn/exercises.js";
 import { PuzzlesOf } from "../puzzles/offers.js";
 import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
-import { CodeLink, Sheet, Terms, failureOf, sourceAddress } from "./card.js";
+import { CodeLink, Sheet, Terms, failureOf } from "./card.js";
 import { followingLesson, goOn } from "./guiding.js";
 import { player } from "./learner.js";
 import { marked } from "./marked.js";
