@@ -1,7 +1,9 @@
 """The exit statuses of all commands (architecture.md §9). `client.errors` adds three more: 4 if the cluster cannot be
 reached, 5 for a timeout, and 6 for a protocol error."""
 
-from coreto.texts import ExplainedError
+from collections.abc import Mapping
+
+from coreto.texts import ExplainedError, _
 
 DONE = 0
 FAILED = 1
@@ -21,3 +23,10 @@ class CommandError(ExplainedError):
     def __init__(self, sentence: str, status: int = FAILED) -> None:
         super().__init__(sentence)
         self.status = status
+
+
+def refuse_flags(situation: str, values_by_flag: Mapping[str, object]) -> None:
+    """Raise a usage error if one of these flags was given, because it would have no effect in this situation."""
+    for flag, value in values_by_flag.items():
+        if value:
+            raise CommandError(_("{flag} cannot be used with {situation}.", flag=flag, situation=situation), USAGE)

@@ -16,7 +16,7 @@ from pathlib import Path
 import msgspec
 
 from coreto.cli.printing import CountingLine, say
-from coreto.cli.statuses import DONE, USAGE, CommandError
+from coreto.cli.statuses import DONE, USAGE, CommandError, refuse_flags
 from coreto.cli.tools.tap_summary import print_summary
 from coreto.cli.viewing.journal_output import header
 from coreto.journal.event import Event
@@ -36,15 +36,21 @@ GARBAGE_OBJECTS = 50_000
 """The garbage collector's threshold while a capture is read. Messages make few reference cycles, so collecting as often
 as usual only costs time."""
 COMPOSE_ENDINGS = (".yml", ".yaml")
+PROJECT_FLAGS = ("file", "profile", "publish", "seconds", "time-limit", "memory", "no-page", "journal", "plain")
 
 
 def run_tap(options: argparse.Namespace) -> int:
     if Path(options.place).is_dir() or Path(options.place).suffix in COMPOSE_ENDINGS:
         if options.more:
             raise CommandError(_("Give one project, or the files of one capture."), USAGE)
+        if not Path(options.place).is_dir():
+            refuse_flags(_("a compose file"), {"--file": options.file})
+        if options.seconds:
+            refuse_flags("--seconds", {"--time-limit": options.time_limit})
         from coreto.cli.tools import tap_project
 
         return tap_project.run(options)
+    refuse_flags(_("a capture"), {f"--{name}": getattr(options, name.replace("-", "_")) for name in PROJECT_FLAGS})
     paths = [Path(file) for file in (options.place, *options.more)]
     print_summary(read_captures(paths, options).summary(), options.json)
     return DONE

@@ -38,6 +38,8 @@ from coreto.tools.compose.plan import VISITOR, ProjectLimits
 from coreto.tools.compose.run import ProjectRun
 
 PAGE_ENDINGS = (".html", ".htm")
+TIME_LIMIT_SECONDS = 7200.0
+MEMORY_MIB = 1024
 SPARE_SECONDS = 60.0
 """With `--seconds`, the containers' time limit is this many seconds longer, so that it does not end the run first."""
 
@@ -73,8 +75,8 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
         for sink in sinks:
             sink(event)
 
-    seconds = options.seconds + SPARE_SECONDS if options.seconds else options.time_limit
-    limits = ProjectLimits(memory_mib=options.memory, run_seconds=seconds)
+    seconds = options.seconds + SPARE_SECONDS if options.seconds else options.time_limit or TIME_LIMIT_SECONDS
+    limits = ProjectLimits(memory_mib=options.memory or MEMORY_MIB, run_seconds=seconds)
     compose_file = _compose_file(folder, file)
     project_run = stack.enter_context(
         ProjectRun(engine, folder, limits=limits, sink=record, file=compose_file, profiles=options.profile or ())

@@ -15,7 +15,7 @@ from pathlib import Path
 import msgspec
 
 from coreto.cli.printing import columns, say, show
-from coreto.cli.statuses import DONE, USAGE, CommandError
+from coreto.cli.statuses import DONE, USAGE, CommandError, refuse_flags
 from coreto.cli.tools.tap import journal_of
 from coreto.journal.event import Event
 from coreto.journal.events_on_disk import between
@@ -55,8 +55,11 @@ from coreto.views.picture.series import series_of
 from coreto.views.picture.svg import write_svg
 from coreto.views.picture.text import write_text
 
+PAGE_REFUSES = ("around", "last", "lanes", "kinds", "entry", "channel")
+
 
 def run_pictures(options: argparse.Namespace) -> int:
+    _refuse_flags_without_effect(options)
     try:
         header, events = _read_all([Path(file) for file in options.files], options)
         if options.command == "diagram":
@@ -74,6 +77,21 @@ def run_pictures(options: argparse.Namespace) -> int:
             "The file {file} cannot be written ({error}): choose another name.", file=error.filename, error=reason
         )
         raise CommandError(message) from None
+
+
+def _refuse_flags_without_effect(options: argparse.Namespace) -> None:
+    if not any(is_capture(Path(file)) for file in options.files):
+        refuse_flags(_("a journal"), {"--project": options.project, "--proto": options.proto})
+    if options.since and options.until:
+        refuse_flags(_("both --from and --to"), {"--around": options.around})
+    if options.command == "export":
+        if options.format == "page":  # each picture of a replay is computed from all events before it
+            filters = {f"--{name}": getattr(options, name) for name in PAGE_REFUSES}
+            refuse_flags("`export page`", {"--from": options.since, **filters})
+    elif options.svg:
+        refuse_flags("--svg", {"--json": options.json})
+    elif options.command == "plot" and options.title:
+        raise CommandError(_("Only a picture has a title: add --svg FILE, or remove --title."), USAGE)
 
 
 def _read_all(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
@@ -141,7 +159,6 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
 def _export(header: Header, events: Sequence[Event], options: argparse.Namespace) -> int:
     if options.format == "page":
         window = _window(events, options, whole_window(events))
-        # Only the end of the period applies: the web interface gets every event from the journal's beginning.
         shown_events = between(events, -math.inf, window.until)
         warn_if_truncated(shown_events, say)
         return _write_parts(page_parts(shown_events, Path(options.files[0]).stem), Path(options.output or "-"))
