@@ -4,6 +4,7 @@ Distinct real names must be able to coexist: Iara and Lara, Erna and Ema, Rafael
 word by word and letter by letter, and only these differences are ignored:
 
 - case, the punctuation between and around words, and the accents of Latin letters if one name has none at all;
+- a capital letter in place of a space (`BiaSouza`);
 - a digit, or a letter of another script, that looks like a Latin letter;
 - a capital I in place of a lowercase l (`AIice`), and the reverse (`lgor`), where no real name would have that letter;
 - any other symbol or foreign letter inside a Latin word. It matches every letter, because no table lists all the
@@ -19,6 +20,7 @@ import re
 import unicodedata
 from collections.abc import Iterable
 from functools import lru_cache
+from itertools import pairwise
 from typing import NamedTuple
 
 from coreto.wire.names import NAME_CACHE_SIZE
@@ -64,8 +66,8 @@ class _Skeleton(NamedTuple):
     """A name with the ignored differences removed (the term is from Unicode's UTS 39)."""
 
     spellings: frozenset[str]
-    """The words in small letters without accents. A symbol may replace a letter or separate two words, so there are up
-    to two spellings: `jo$e` gives `jo?e` and `jo e`."""
+    """The words in small letters without accents. A symbol may replace a letter or separate two words, so there may be
+    several spellings: `jo$e` gives `jo?e` and `jo e`."""
     accents: str
     """The letters with accents, in order."""
 
@@ -104,9 +106,14 @@ def _may_pass_for(letter: str, known_letter: str) -> bool:
 def _skeleton(name: str) -> _Skeleton:
     text = unicodedata.normalize("NFKC", name)
     text = _L_FOR_I.sub("I", text)
-    text = _I_FOR_L.sub("l", text).casefold()
+    text = _I_FOR_L.sub("l", text)
+    split_at_capitals = "".join(
+        f" {letter}" if previous.islower() and letter.isupper() else letter for previous, letter in pairwise(f" {text}")
+    )
+    text = text.casefold()
     accents = "".join(character for character in text if _plain_letter(character) != character)
-    spellings = {_spelling(text, has_symbols=True), _spelling(text, has_symbols=False)} - {""}
+    spellings = {_spelling(text, has_symbols=True), _spelling(text, has_symbols=False)}
+    spellings = (spellings | {_spelling(split_at_capitals.casefold(), has_symbols=False)}) - {""}
     return _Skeleton(frozenset(spellings or {name}), accents)
 
 

@@ -39,7 +39,7 @@ from tests.support.ports import free_base_port
 
 HERE = Path(__file__).parent
 PHONE = tuple(loaded_by("phone.html"))
-PHONE_KB = 53
+PHONE_KB = 62
 """Goal for the compressed size of the web interface for phones: less than half a second at 1 Mbit/s."""
 PAGE = tuple(loaded_by("index.html"))
 PAGE_KB = 250

@@ -160,6 +160,7 @@ def test_teachers_name_stays_protected_when_all_names_are_released(classroom):
         *(("prof", each) for each in ("pr\u0585f", "\U0001d40frof", "\u1d18\u0280\u1d0f\ua730")),
         ("caio", "\u0441\u0430\u0456\u043e"),
         ("alice", "AIice"),
+        ("Bia Souza", "BiaSouza"),
         ("dog", "d\u25cbg"),
     ],
 )

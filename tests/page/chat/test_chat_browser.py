@@ -121,6 +121,9 @@ def _moderate(prof, ana, bia):
     for one in (ana, prof):
         one.message("palavrão").locator(".chat-more").click()
     prof.tap("Hide this message from everybody")
+    expect(prof.page.locator("dialog")).to_contain_text("This is permanent")
+    bia.sees("palavrão")
+    prof.tap("Yes")
     for one in (prof, ana, bia):
         expect(one.message("palavrão")).to_have_count(0)
     assert "palavrão" not in ana.page.locator(".chat-quote").inner_text()  # her menu was open meanwhile

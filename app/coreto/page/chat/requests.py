@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from contextlib import suppress
 from functools import partial
 from typing import Annotated, Any, Literal
@@ -24,6 +25,8 @@ from coreto.wire.publication import read_history_row
 
 PAGE_MESSAGES = 60
 """Messages in one page of history."""
+SKIPPED_PAGES_MAX = 33
+"""The search for the first unread message skips at most this many pages of own or ignored messages."""
 SEARCH_RESULTS_MAX = 50
 Index = Annotated[int, msgspec.Meta(ge=0, lt=2**53)]
 Name = Annotated[str, msgspec.Meta(min_length=1)]
@@ -59,6 +62,9 @@ def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
     try:
         reply = chat.ask("protect" if request.protect else "login", user=request.user)
     except RefusedError as refusal:
+        if refusal.rule == "muted":  # its usual sentence says "you can read", which takes a login
+            sentence = _("The teacher has muted this machine or name, so you can't log in here. Ask the teacher.")
+            raise RefusedError(sentence, refusal.code) from None
         if not request.protect or refusal.rule != "name_protected":
             raise
         reply = chat.login(request.user)  # the teacher's browser needs no code for the teacher's name
@@ -155,9 +161,56 @@ class HistoryRequest(ChatRequest):
     created: Index = 0
     """The id of the channel that the tab shows. The answer then says whether it was `removed` or `renamed`, even if
     another channel has taken its name."""
+    unread_after: Index | None = None
+    """The user's read position. If the first unread message is before the latest page, the answer is the page that has
+    that message, and says `has_newer`."""
+    ignored: Annotated[list[str], msgspec.Meta(max_length=IGNORED_MAX)] = []
+    """The users whose messages don't count as unread."""
 
 
 def read_history(tab: TabSession, request: HistoryRequest) -> JsonObject:
+    page = _read_page(tab, request, before=request.before, after=request.after)
+    read_until = request.unread_after
+    if read_until is None or not page["more"] or page["messages"][0]["index"] <= read_until:
+        return page
+    return _first_unread_page(tab, request, read_until, page["messages"][0]) or page
+
+
+def _first_unread_page(
+    tab: TabSession, request: HistoryRequest, read_until: int, unread_message: JsonObject
+) -> JsonObject | None:
+    """Return the first page after `read_until` with a message that counts as unread, or None if none is found."""
+    cursor = "index" if request.place.startswith("@") else "seq"
+    after = read_until if cursor == "index" else _last_read_seq(tab, request, read_until, unread_message["seq"])
+    uncounted_users = {request.user, *request.ignored}
+    for _number in range(SKIPPED_PAGES_MAX):
+        page = _read_page(tab, request, after=after)
+        if any(message["user"] not in uncounted_users for message in page["messages"]):
+            return page | {"has_newer": page["more"]}
+        if not page["more"]:
+            break
+        after = page["messages"][-1][cursor]
+    return None
+
+
+def _last_read_seq(tab: TabSession, request: HistoryRequest, read_until: int, unread_seq: int) -> int:
+    """A read position is a log index, but a channel is paged by `seq`. Both grow together, so bisect."""
+
+    def index_after(seq: int) -> int:
+        messages = _read_page(tab, request, after=seq, limit=1)["messages"]
+        return int(messages[0]["index"]) if messages else read_until  # the channel was deleted meanwhile
+
+    return bisect_right(range(unread_seq - 1), read_until, key=index_after)
+
+
+def _read_page(
+    tab: TabSession,
+    request: HistoryRequest,
+    *,
+    before: int | None = None,
+    after: int | None = None,
+    limit: int = PAGE_MESSAGES,
+) -> JsonObject:
     is_direct = request.place.startswith("@")
     conversation_fields = (
         {"user": request.user, "peer": request.place[1:]}
@@ -165,9 +218,7 @@ def read_history(tab: TabSession, request: HistoryRequest) -> JsonObject:
         else {"channel": request.place, "created": request.created}
     )
     # `Client.history` does not say whether there is more, and a page of long messages is short.
-    page = tab.chat.background.ask(
-        "history", **conversation_fields, before=request.before, after=request.after, limit=PAGE_MESSAGES
-    )
+    page = tab.chat.background.ask("history", **conversation_fields, before=before, after=after, limit=limit)
     translated_rows = map(with_translated_note, page["messages"])
     rows = [read_history_row(row.get("dst", request.place), row, direct=is_direct) for row in translated_rows]
     identity: JsonObject = {key: page[key] for key in ("created", "removed", "renamed") if key in page}

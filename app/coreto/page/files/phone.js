@@ -65,7 +65,7 @@ function Phone() {
   const words = chatTexts();
   const health = contact === "yes" ? talk.lobby.condition : "silent";
   const [colour, sign] = CONDITION_LOOKS[health];
-  const status = useMemo(() => html`<span class="pill ${colour}" role="status"><${Icon} name=${sign} />${conditionTexts()[health]}</span>`, [health, words]);
+  const status = useMemo(() => html`<span class="pill ${colour}" role="status"><${Icon} name=${sign} /><span>${conditionTexts()[health]}</span></span>`, [health, words]);
   const givesAnswerAway = contact === "yes" && colour === "bad" && (isPrelude || (poll?.answer === null && !poll.is_void));
   const tools = useMemo(() => html`<${Tools} />`, [words]);
   return html`<main class="phone">

@@ -14,9 +14,12 @@ export function remember(name, value) {
 }
 
 /** @param {string} name @returns {string} the remembered value, or "" */
-export function recall(name) {
+export const recall = (name) => chosen.get(name) ?? storedNow(name);
+
+/** The value that any tab has stored last, or "". @param {string} name */
+export function storedNow(name) {
   try {
-    return chosen.get(name) ?? localStorage.getItem(name) ?? "";
+    return localStorage.getItem(name) ?? "";
   } catch {
     return "";
   }

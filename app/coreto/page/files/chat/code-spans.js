@@ -1,6 +1,6 @@
 // Finds the code in a message. No other Markdown is interpreted.
 
-// A fence may be left open, as in the folded beginning of a long message. Its first line may name a language.
+// A fence may be left open. Its first line may name a language.
 const FENCE = /(?<fence>`{3,})[\w+#.-]*[ \t]*\n(?<block>[^]*?)(?:\n?\k<fence>`*\n?|$)/;
 const INLINE = /(?<ticks>`+)(?<inline>[^`]|[^`][^]*?[^`])\k<ticks>(?!`)/;
 // The last alternative skips a whole run of unmatched backticks; older iPhones have no lookbehind.

@@ -1,6 +1,6 @@
 // The user's conversations with their unread messages: what the servers counted, and what has arrived since.
 
-import { countLabel } from "../base/counts.js";
+import { countLabel, isUndercounted } from "../base/counts.js";
 import { isDirect } from "./stretch.js";
 
 /** @typedef {import("./types.js").Conversation} Conversation */
@@ -22,11 +22,11 @@ export class Conversations {
     this.all = new Map(listed.map((one) => [one.place, one]));
     this.#counted = index;
     for (const one of listed) {
-      const read = before.get(one.place)?.read ?? 0;
-      if (read <= one.read) continue;
-      // The servers counted from an older position, so their count is only right if nothing was read since.
-      const unread = recent.filter((message) => message.place === one.place && message.index > read && message.index <= index);
-      Object.assign(one, { read, unread: unread.length, mentions: unread.filter(isForReader).length, partial: false });
+      const known = before.get(one.place);
+      if (!known || known.read <= one.read) continue;
+      // The servers counted from an older position, so keep our count, without the messages that are added again below.
+      Object.assign(one, { read: known.read, unread: known.unread, mentions: known.mentions, partial: known.partial });
+      subtract(one, recent.filter((message) => message.place === one.place && message.index > Math.max(index, known.read)));
     }
     recent.forEach((message) => this.count(message));
   }
@@ -51,6 +51,24 @@ export class Conversations {
     return true;
   }
 
+  /**
+   * Mark a conversation as read up to a log index before its end; return whether that changed anything.
+   * @param {string} place @param {number} index
+   * @param {Message[]} news the messages in memory that count if they are unread
+   * @param {boolean} hasEnd whether they go up to the end of the conversation
+   */
+  readPart(place, index, news, hasEnd) {
+    const one = this.all.get(place);
+    if (!one || index <= one.read) return false;
+    const remaining = news.filter((message) => message.index > index);
+    if (hasEnd) Object.assign(one, { unread: remaining.length, mentions: remaining.filter(isForReader).length, partial: false });
+    // The servers count from the newest message, so an incomplete count doesn't include those that were just read.
+    else if (!isUndercounted(one)) subtract(one, news.filter((message) => message.index > one.read && message.index <= index));
+    one.read = index;
+    this.unstored.set(place, index);
+    return true;
+  }
+
   /** @param {string} former @param {string} place */
   rename(former, place) {
     this.all = new Map([...this.all].map(([name, one]) => (name === former ? [place, { ...one, place }] : [name, one])));
@@ -70,6 +88,12 @@ export class Conversations {
     const isLowerBound = [...this.all.values()].some((one) => one.place !== but && one.partial);
     return count || isLowerBound ? countLabel(count, isLowerBound) : "";
   }
+}
+
+/** @param {Conversation} conversation @param {Message[]} messages */
+function subtract(conversation, messages) {
+  conversation.unread = Math.max(0, conversation.unread - messages.length);
+  conversation.mentions = Math.max(0, conversation.mentions - messages.filter(isForReader).length);
 }
 
 /** @param {Message} message */

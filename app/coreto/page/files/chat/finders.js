@@ -2,7 +2,7 @@
 
 import { html, useEffect, useState } from "../base/view.js";
 import { chatTexts, sentenceOf, titleOf } from "../texts/chat.js";
-import { join, toggleIgnored } from "./actions.js";
+import { find, join, toggleIgnored } from "./actions.js";
 import { AS_TYPED, Ask, topicOf } from "./menus.js";
 import { Name, dayName, minuteOf } from "./messages.js";
 import { folded } from "./rows.js";
@@ -35,14 +35,28 @@ function partialNote(matches, lacksNames = false) {
   return matches.length > LISTED_MAX && html`<p class="soft chat-partial">${words.firstListed(LISTED_MAX, matches.length)}</p>`;
 }
 
+/** Create a channel and open it. A refused name leaves the sheet and the open chat as they are. @param {Talk} talk @param {string} name */
+async function create(talk, name) {
+  const { error, rule, channel = name } = await talk.attempt("channel", { channel: name, change: "create" });
+  if (rule === "name_is_user") return talk.open(`@${name}`);
+  return (!error || rule === "channel_exists") && talk.open(channel);
+}
+
+/** Enter opens an existing channel. A new name may be a typo, so Enter only moves on to the button that creates it. @param {Talk} talk @param {string} name */
+async function openOrOffer(talk, name) {
+  const { place, is_new_channel: isNew } = await find(talk, name);
+  if (isNew) return /** @type {HTMLElement | null} */ (document.querySelector(".chat-create"))?.focus();
+  return place && talk.open(place);
+}
+
 /** @param {{ talk: Talk }} props */
 export function Channels({ talk }) {
   const words = chatTexts();
   const { channels } = talk.lobby;
-  const { field, typed, narrow } = useFilter(words.findChannel, (name) => talk.touch(() => join(talk, name)));
+  const { field, typed, narrow } = useFilter(words.findChannel, (name) => talk.touch(() => openOrOffer(talk, name)));
   const matches = narrow(channels);
   return html`${field}${partialNote(matches, talk.lobby.more_channels)}
-    ${typed && !channels.includes(typed) && html`<button class="primary" onClick=${() => talk.touch(() => join(talk, typed, true))}>${words.create(typed)}</button>`}
+    ${typed && !channels.includes(typed) && html`<button class="primary chat-create" onClick=${() => talk.touch(() => create(talk, typed))}>${words.create(typed)}</button>`}
     ${matches.slice(0, LISTED_MAX).map((name) => html`<button key=${name} class="chat-item" onClick=${() => talk.choose(name)}><bdi>${titleOf(name)}</bdi>
       <bdi class="soft chat-cut">${topicOf(talk, name)}</bdi>${talk.conversations.all.has(name) && html`<span class="end soft">${words.joined}</span>`}</button>`)}`;
 }

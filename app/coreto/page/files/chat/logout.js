@@ -1,6 +1,7 @@
 // Logging out removes a user's private text from every tab of this browser.
 
-import { remember } from "../base/preferences.js";
+import { randomName } from "../base/link.js";
+import { remember, storedNow } from "../base/preferences.js";
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { chatTexts } from "../texts/chat.js";
 import { codeOf, keepCode, unconfirmed } from "./codes.js";
@@ -8,6 +9,7 @@ import { codeOf, keepCode, unconfirmed } from "./codes.js";
 /** @typedef {import("./talk.js").Talk} Talk */
 
 const SIGNAL_KEY = "logging out";
+const LAST_LOGOUT_KEY = "last logout"; // a random value, in the browser and in each tab that has heard of it
 
 /** Log out, after a chance to keep unsent messages and to note the name's code. @param {Talk} talk */
 export function logOut(talk, isConfirmed = false) {
@@ -52,13 +54,25 @@ function forgetInBrowser(user) {
   keepCode(unconfirmed(user), "");
   remember(SIGNAL_KEY, user); // the other tabs get a `storage` event
   remember(SIGNAL_KEY, "");
+  const logout = randomName();
+  remember(LAST_LOGOUT_KEY, logout);
+  keepInTab(LAST_LOGOUT_KEY, logout);
 }
 
 /** Log this tab out when its user logs out in another. @param {Talk} talk */
 export function followLogouts(talk) {
   globalThis.addEventListener?.("storage", ({ key, newValue }) => {
     if (key === SIGNAL_KEY && newValue && newValue === talk.user) forgetUser(talk);
+    if (key === LAST_LOGOUT_KEY) keepInTab(key, newValue ?? "");
   });
+  // A tab that shows another site gets no events. If it has missed a logout, it can't tell whose, so it logs out too.
+  const catchUp = () => {
+    const logout = storedNow(LAST_LOGOUT_KEY);
+    if (keptInTab("user") && keptInTab(LAST_LOGOUT_KEY) !== logout) forgetUser(talk);
+    keepInTab(LAST_LOGOUT_KEY, logout);
+  };
+  queueMicrotask(catchUp); // after the page has its connection, and before it is painted
+  globalThis.addEventListener?.("pageshow", catchUp); // Back may restore the page without loading it
 }
 
 /** @param {Talk} talk */

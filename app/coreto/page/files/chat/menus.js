@@ -75,6 +75,12 @@ export function Menu({ talk }) {
 /** The topic of a channel, unless an ignored user has set it. @param {Talk} talk @param {string} place */
 export const topicOf = ({ lobby: { topics, authors }, ignored }, place) => (Object.hasOwn(topics, place) && !ignored.includes(authors[place]?.user) ? topics[place] : "");
 
+/** @param {Talk} talk @param {import("./types.js").Message} message */
+function confirmHiding(talk, { user, index }) {
+  const act = () => moderate(talk, "hide", { amount: index });
+  talk.change({ sheet: { kind: "confirm", question: chatTexts().reallyHide(user), act } });
+}
+
 /** @param {{ talk: Talk, message: import("./types.js").Message }} props */
 export function MessageMenu({ talk, message }) {
   const words = chatTexts();
@@ -89,7 +95,8 @@ export function MessageMenu({ talk, message }) {
     ${isOther && item(words.reply(user), () => begin(talk, `@${user} `))}
     ${isOther && !isDirect(talk.place) && item(words.writeDirectly(user), () => talk.choose(`@${user}`))}
     ${isOther && item(words.ignore(user), () => toggleIgnored(talk, user))}
-    ${isTeacher && html`<h3>${words.teacher}</h3>${item(words.hide, () => moderate(talk, "hide", { amount: index }), "bad")}`}
+    ${isTeacher && html`<h3>${words.teacher}</h3>`}
+    ${isTeacher && !talk.hidden.has(message) && item(words.hide, () => confirmHiding(talk, message), "bad")}
     ${isTeacher && isMuted && item(words.unmute(user), () => moderate(talk, "unmute", { whom: user }))}
     ${isTeacher && !isMuted && !message.by_teacher && item(nameTexts().muteAuthor, () => moderate(talk, "mute_author", { amount: index }), "bad")}
     ${isTeacher && isOther && item(words.hideAll(user), confirm(words.reallyHideAll(user), hideAll), "bad")}`;

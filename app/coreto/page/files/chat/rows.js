@@ -1,4 +1,4 @@
-// Lays out a conversation as rows, and a text as words and links.
+// Lays out a conversation as rows.
 
 /** @typedef {import("./types.js").Row} Row */
 
@@ -36,37 +36,6 @@ export function rowsOf({ messages, hasOlder, hasNewer }, unsent, { user, ignored
     if (row.key === `${unread[0]?.index}`) lines.push({ kind: "unread", key: "unread", count: unread.length, isLowerBound });
     return [...lines, row];
   });
-}
-
-const LINK = /(\bhttps?:\/\/[^\s<>"\p{Cf}]+|#[^\s#]+)/iu;
-
-/**
- * Only http and https addresses, and channels that exist, become links.
- * @param {string} text
- * @param {string[]} channels
- * @returns {{ text: string, address?: string, channel?: string }[]}
- */
-export function partsOf(text, channels) {
-  return text.split(LINK).flatMap((part, place) => {
-    if (place % 2 === 0) return part ? [{ text: part }] : [];
-    const word = withoutPunctuation(part);
-    const rest = word === part ? [] : [{ text: part.slice(word.length) }];
-    if (word.startsWith("#")) return channels.includes(word.slice(1)) ? [{ text: word, channel: word.slice(1) }, ...rest] : [{ text: part }];
-    try {
-      return [{ text: word, address: new URL(word).href }, ...rest];
-    } catch {
-      return [{ text: part }];
-    }
-  });
-}
-
-/** Remove the punctuation of the sentence from the end of a link. @param {string} word */
-function withoutPunctuation(word) {
-  const unopened = ["()", "[]", "{}"].flatMap(([opening, closing]) => (word.includes(opening) ? [] : [closing]));
-  const signs = [...".,;:!?'…”’»›", ...unopened];
-  let end = word.length;
-  while (signs.includes(word[end - 1])) end -= 1;
-  return word.slice(0, end);
 }
 
 /** A text without case and accents, for comparing. @param {string} text */

@@ -22,6 +22,12 @@ export class Stretch {
   isLoaded = false;
   /** Whether the reader is at the end, and wants to stay there. */
   follows = true;
+  /** Whether the page that is on its way will put the reader at the first unread message. */
+  seeksUnread = false;
+  /** Whether a search has led the reader past unread messages. Nothing counts as read until the reader returns there. */
+  skipsUnread = false;
+  /** Whether it has been on the screen. */
+  wasShown = false;
   /** The log index of the message that a search has led to. */
   found = 0;
   /** The log index of the last message that is shown. Later ones do not push earlier ones out. */
@@ -78,6 +84,11 @@ export class Stretch {
     else this.hasNewer = true;
     this.isStale = false;
     this.isLoaded = true;
+  }
+
+  /** Start anew from a page in the middle of the history. @param {Page} page */
+  jumpTo({ messages, more, created = 0 }) {
+    Object.assign(this, { messages, created, hasOlder: true, hasNewer: more, isStale: false, isLoaded: true, follows: false });
   }
 
   /** Take the page before the first message. @param {Page} page */

@@ -18,6 +18,8 @@ export interface Message {
 export interface Page {
   messages: Message[];
   more: boolean;
+  /** Only on the page that has the first unread message, instead of the latest one. */
+  has_newer?: boolean;
   /** The id of a channel. */
   created?: number;
 }
