@@ -7,7 +7,7 @@ import pytest
 
 from coreto.page.teaching.lesson_fit import card_with_names
 from coreto.page.teaching.own_lessons import read_own
-from coreto.page.teaching.progress import Progress, ProgressFile
+from coreto.page.teaching.progress import Position, Progress, ProgressFile
 from coreto.teaching.lesson import Card, Fact, Lesson, Term
 from coreto.teaching.lesson_file import plans, read_plan
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
@@ -117,6 +117,8 @@ def test_format_4_keywords_are_treated_as_notes_in_format_3():
     assert [text for _line, text in plan.notes] == ["**Bytes.** N", "M"]
 
 
-def test_lesson_progress_file_in_format_1_is_still_readable(tmp_path):
-    shutil.copy(FILES / "progress-1.json", tmp_path / "progress.json")
-    assert ProgressFile(tmp_path).read() == Progress(1, "clocks", 2, ("first-chat", "failover"), ("failover",))
+@pytest.mark.parametrize(("version", "others"), [(1, {}), (2, {"bully": Position(5, "challenge")})])
+def test_lesson_progress_file_of_each_format_is_still_readable(tmp_path, version, others):
+    shutil.copy(FILES / f"progress-{version}.json", tmp_path / "progress.json")
+    positions = {**others, "clocks": Position(2)}
+    assert ProgressFile(tmp_path).read() == Progress(2, "clocks", positions, ("first-chat", "failover"), ("failover",))

@@ -56,6 +56,7 @@ class World {
   // The effects.
 
   fit = () => [];
+  confirm = () => true;
   prepare = () => {};
   cast = ({ moment }) => ({ cast: {}, moment: moment || this.record() });
   recast = () => this.cast({});

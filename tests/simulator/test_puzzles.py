@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.page.teaching.progress import ProgressFile
+from coreto.page.teaching.progress import Position, ProgressFile
 from coreto.page.teaching.puzzle_games import TEXT_FIELDS, PuzzleGames
 from coreto.page.web.static_files import text_of
 from coreto.simulator.puzzles.board import Note
@@ -141,10 +141,10 @@ def test_every_puzzle_is_on_the_learning_path():
 def test_puzzle_progress_and_lesson_progress_do_not_overwrite_each_other(tmp_path):
     file = ProgressFile(tmp_path)
     file.mark_puzzle_solved("pizza-twice")
-    file.note("failover", 2, is_finished=False, is_solved=False)
+    file.note("failover", Position(2), is_finished=False, is_solved=False)
     file.mark_puzzle_solved("broken-promise")
     progress = ProgressFile(tmp_path).read()
-    assert (progress.lesson, progress.card) == ("failover", 2)
+    assert (progress.lesson, progress.positions) == ("failover", {"failover": Position(2)})
     assert progress.solved == ("puzzle/pizza-twice", "puzzle/broken-promise")
 
 

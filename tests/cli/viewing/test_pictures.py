@@ -171,3 +171,22 @@ def test_export_for_shiviz_writes_no_escape_characters_to_a_terminal(run, tmp_pa
     assert status == 0
     assert "\x1b" not in out
     assert "s3␛[2J" in out
+
+
+@pytest.mark.parametrize(
+    ("command", "flags"),
+    [
+        *(("export page", flags) for flags in ("--around coordinator", "--from +1s", "--last 5", "--lanes s1")),
+        *(("export page", flags) for flags in ("--kinds log", "--entry 3", "--channel geral")),
+        ("export lines", "--proto a.proto"),
+        ("diagram", "--project ."),
+        ("diagram", "--json --svg -"),
+        ("diagram", "--around kill --from +1s --to +2s"),
+        ("plot", "--title Mine"),
+        *(("tap", flags) for flags in ("--seconds 5", "--memory 1024", "--time-limit 7200", "--publish")),
+    ],
+)
+def test_flag_that_would_have_no_effect_is_refused_by_name(run, command, flags):
+    status, out, err = run(*command.split(), KILL, *flags.split())
+    assert status == 2
+    assert flags.split()[0] in out + err

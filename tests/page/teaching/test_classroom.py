@@ -96,7 +96,7 @@ def test_only_the_teacher_can_present_and_phones_see_the_answer_only_after_votin
         assert post("/present", "teach", lesson="failover", card=99).status == 400
         post("/present", "teach", lesson="failover", card=1)
         poll = news("chat")["poll"]
-        assert (set(poll), poll["answer"]) == ({"round", "texts", "answer"}, None)
+        assert (set(poll), poll["answer"]) == ({"round", "texts", "answer", "is_closed"}, None)
         assert [vote(*one).status for one in (("a", 0), ("a", 1), ("b", 2), ("b", 3))] == [200, 200, 200, 400]
         assert json.loads(vote("c", 0).body) == {"error": "full"}
         post("/present", "teach", lesson="failover", card=1, is_answered=True)

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from coreto.page.teaching.progress import FILE_NAME, Progress, ProgressFile
+from coreto.page.teaching.progress import FILE_NAME, Position, Progress, ProgressFile
 from coreto.teaching.lesson_file import read_plan
 from coreto.teaching.manual import function_in, source_of
 from coreto.texts.user_text import UnreadableError
@@ -141,16 +141,17 @@ def test_lesson_with_a_challenge_is_refused_without_a_format_header():
         read_plan("a.md", ENDING.partition("\n")[2])
 
 
-@pytest.mark.parametrize("before", [None, b"", b"{", b'{"format":1,"card":-1}'])
+@pytest.mark.parametrize("before", [None, b"", b"{", b'{"format":1,"lesson":"a","card":-1}'])
 def test_lesson_progress_is_saved_even_if_the_progress_file_was_corrupt(tmp_path, before):
     if before is not None:
         (tmp_path / FILE_NAME).write_bytes(before)
-    ProgressFile(tmp_path).note("bully", 7, is_finished=True, is_solved=True)
-    ProgressFile(tmp_path).note("clocks", 2, is_finished=False, is_solved=False)
-    assert ProgressFile(tmp_path).read() == Progress(1, "clocks", 2, ("bully",), ("bully",))
+    ProgressFile(tmp_path).note("bully", Position(7, "sheet"), is_finished=True, is_solved=True)
+    ProgressFile(tmp_path).note("clocks", Position(2), is_finished=False, is_solved=False)
+    positions = {"bully": Position(7, "sheet"), "clocks": Position(2)}
+    assert ProgressFile(tmp_path).read() == Progress(2, "clocks", positions, ("bully",), ("bully",))
 
 
 def test_progress_file_from_a_newer_version_is_not_overwritten(tmp_path):
-    (file := tmp_path / FILE_NAME).write_bytes(b'{"format":2}')
-    ProgressFile(tmp_path).note("bully", 1, is_finished=False, is_solved=False)
-    assert file.read_bytes() == b'{"format":2}'
+    (file := tmp_path / FILE_NAME).write_bytes(b'{"format":3}')
+    ProgressFile(tmp_path).note("bully", Position(1), is_finished=False, is_solved=False)
+    assert file.read_bytes() == b'{"format":3}'

@@ -7,7 +7,7 @@ from playwright.sync_api import expect
 from coreto.page.teaching.classroom import CardState, Classroom, _Presentation
 from coreto.teaching.lesson_file import read_plan
 from coreto.texts import LANGUAGES
-from tests.support.gallery import CLASSROOM, SIZES, Screen, replaying_tab, show, situations
+from tests.support.gallery import CLASSROOM, SIZES, Screen, problems, replaying_tab, show, situations
 from tests.support.shipped_lessons import shipped_lessons
 
 pytestmark = pytest.mark.timeout(300)
@@ -158,6 +158,7 @@ def test_own_lesson_shows_a_class_its_choices_code_and_terms(browser, tmp_path):
         next(situations(page, "three"))
         show_own_card(page, tmp_path, versions, 0, has_phones=True)
         assert page.evaluate(CLIPPED, ".lesson-choice, .lesson-card h1, .lesson-invitation > b") == []
+        assert problems(page) == []
         show_own_card(page, tmp_path, versions, 1, has_phones=True)
         expect(page.locator(".lesson-card.beside pre")).to_have_text("print(max(clock, received) + 1)")
         show_own_card(page, tmp_path, versions, 2, has_phones=True)

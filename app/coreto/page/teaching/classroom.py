@@ -18,13 +18,13 @@ from collections import defaultdict
 from collections.abc import Iterator
 from functools import cache, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 import msgspec
 from msgspec.structs import asdict, replace
 
 from coreto.launcher.data.folder import PEOPLE
-from coreto.page.teaching.progress import FOLDER, ProgressFile, SolvedPuzzle
+from coreto.page.teaching.progress import FOLDER, Position, ProgressFile, SolvedPuzzle
 from coreto.page.teaching.votes import Votes, votes_csv
 from coreto.page.web.routes import Answer, Content, Language, Route, RouteCall, ServerPart, StatusError, lines_on_change
 from coreto.prompt.chat.saved_users import FileMemory
@@ -77,7 +77,9 @@ class CardState(msgspec.Struct, frozen=True):
     lesson: str = ""
     card: Index = 0
     is_answered: bool = False
-    """Whether the card's action was carried out, which closes the vote."""
+    """Whether the card's action was carried out."""
+    voting: Literal["", "close", "reopen"] = ""
+    """A card's vote closes before its experiment starts, and stays closed unless the experiment is tried again."""
     outcomes: tuple[MessageOutcome, ...] = ()
     """The messages that the action sent. Without these and without `cast`, an answered card keeps those that it had."""
     is_one_each: bool = False
@@ -89,8 +91,14 @@ class CardState(msgspec.Struct, frozen=True):
     """If there are any, the card's answer is not announced."""
     acted: float = 0.0
     """When the action began, in Unix seconds."""
-    is_alone: bool = False
-    """Whether somebody learns without a class; only then is the progress stored."""
+    is_continued: bool = False
+    """Whether to return to the lesson's latest presentation, with its votes, instead of starting a new one."""
+    is_replayed: bool = False
+    """Whether the card is only repeated on the way to a later one. It then has no vote, and is not a new position."""
+    ending: Annotated[str, msgspec.Meta(max_length=20)] = ""
+    """After the last card: the closing page."""
+    is_finished: bool = False
+    """Whether that is the lesson's last page."""
     is_solved: bool = False
     """Whether the lesson's challenge has just been solved."""
     moment: float = 0.0
@@ -122,6 +130,7 @@ class Upload(msgspec.Struct):
     name: str
     content: bytes
     lang: Language
+    may_replace: bool = True
 
 
 class _Presentation:
@@ -130,6 +139,7 @@ class _Presentation:
     def __init__(self, lesson_by_language: dict[str, Lesson]) -> None:
         self.name = secrets.token_hex(4)
         self.lesson_by_language = lesson_by_language
+        self.lesson_without_answers = {lang: _without_answers(lesson) for lang, lesson in lesson_by_language.items()}
         self.votes: defaultdict[int, Votes] = defaultdict(Votes)
         self.began_at = time.time()
         self.card_states: dict[int, CardState] = {}
@@ -152,6 +162,8 @@ class _Presentation:
             self.card_states = {
                 index: card_state for index, card_state in self.card_states.items() if index < state.card
             }
+        if state.voting or state.is_answered:
+            self.votes[state.card].is_closed = state.voting != "reopen"
         self.card_states[state.card] = replace(state, cast=state.cast or previous_state.cast)
         return self.card_states[state.card]
 
@@ -204,9 +216,11 @@ class Classroom(ServerPart):
         self._progress = ProgressFile(self._folder)
         self._current = CardState()
         self._presentations: dict[str, _Presentation] = {}
-        """The latest presentation of each lesson, for the table of its votes."""
+        """The latest presentation of each lesson, for continuing it and for the table of its votes."""
         self._projector_data: dict[str, Any] | None = None
         """What the projector gets."""
+        self._remote_screen_data: dict[str, Any] | None = None
+        """The same for a screen on another machine, which may be a student's: no answer before its time."""
         self._phone_poll: dict[str, Any] | None = None
         """What phones get: neither the votes of others, nor the answer before its time."""
         self._plan_key = secrets.token_urlsafe()
@@ -229,8 +243,12 @@ class Classroom(ServerPart):
             prelude_changes = lines_on_change("prelude", self._is_prelude)
             poll_changes = lines_on_change("poll", lambda: self._phone_poll)
             return (prelude + poll for prelude, poll in zip(prelude_changes, poll_changes, strict=True))
-        lesson_changes = lines_on_change("lesson", self._current_lesson)
-        card_changes = lines_on_change("card", lambda: self._projector_data)
+        if call.is_local:
+            lesson_changes = lines_on_change("lesson", self._current_lesson)
+            card_changes = lines_on_change("card", lambda: self._projector_data)
+        else:
+            lesson_changes = lines_on_change("lesson", self._current_lesson_without_answers)
+            card_changes = lines_on_change("card", lambda: self._remote_screen_data)
         return (lesson + card for lesson, card in zip(lesson_changes, card_changes, strict=True))
 
     def _is_prelude(self) -> bool:
@@ -242,6 +260,10 @@ class Classroom(ServerPart):
     def _current_lesson(self) -> dict[str, Lesson] | None:
         presentation = self._presentations.get(self._current.lesson)
         return presentation.lesson_by_language if presentation else None
+
+    def _current_lesson_without_answers(self) -> dict[str, Lesson] | None:
+        presentation = self._presentations.get(self._current.lesson)
+        return presentation.lesson_without_answers if presentation else None
 
     async def _list_lessons(self, call: RouteCall) -> Answer:
         """Return the lessons in each language. Only the teacher gets her own lessons, and their mistakes.
@@ -255,6 +277,8 @@ class Classroom(ServerPart):
         }
         if "roles" not in call.names:
             answer = {lang: [_with_usual_names(lesson, lang) for lesson in lessons] for lang, lessons in answer.items()}
+        if not call.is_local:
+            answer = {lang: list(map(_without_answers, lessons)) for lang, lessons in answer.items()}
         if call.access_level != "teach":
             return answer
         own_plans, problems = await asyncio.to_thread(self._read_own, lang if lang in LANGUAGES else "en")
@@ -263,6 +287,10 @@ class Classroom(ServerPart):
             "own": [plan.lesson for plan in own_plans],
             "notes": {plan.lesson.name: plan.notes for plan in own_plans},
             "plan_key": self._plan_key,
+        }
+        answer["presented"] = {
+            name: [index for index, state in presentation.card_states.items() if state.is_answered]
+            for name, presentation in self._presentations.items()
         }
         answer["progress"] = await asyncio.to_thread(self._progress.read)
         answer["user"] = await asyncio.to_thread(FileMemory(self._folder.with_name(PEOPLE)).current)
@@ -304,11 +332,13 @@ class Classroom(ServerPart):
         return await asyncio.to_thread(self._store_upload, call.body(Upload))
 
     def _store_upload(self, upload: Upload) -> Answer:
-        from coreto.page.teaching.own_lessons import LessonError
+        from coreto.page.teaching.own_lessons import LessonError, LessonExistsError
 
         with speaking(upload.lang):
             try:
-                return {"name": self._own_lessons().add(upload.name, upload.content)}
+                return {"name": self._own_lessons().add(upload.name, upload.content, may_replace=upload.may_replace)}
+            except LessonExistsError as error:
+                return {"exists": str(error)}
             except LessonError as error:
                 return {"error": str(error)}
 
@@ -339,8 +369,8 @@ class Classroom(ServerPart):
         state = call.body(CardState)
         if state.lesson:
             presentation: _Presentation | None
-            if state.lesson == self._current.lesson:
-                presentation = self._presentations[state.lesson]
+            if state.lesson == self._current.lesson or state.is_continued:
+                presentation = self._presentations.get(state.lesson)
             else:
                 presentation = await asyncio.to_thread(self._start_presentation, state.lesson)
             if presentation is None or state.card > presentation.card_count:
@@ -350,16 +380,15 @@ class Classroom(ServerPart):
         self._current = state
         self._publish()
         screen = self._projector_data  # read now: another request may replace it during the wait below
-        if state.lesson and state.is_alone:
-            is_last = state.card == self._presentations[state.lesson].card_count
-            save_position = partial(self._progress.note, is_finished=is_last, is_solved=state.is_solved)
-            await asyncio.to_thread(save_position, state.lesson, state.card)
+        if state.lesson and not state.is_replayed:
+            save_position = partial(self._progress.note, is_finished=state.is_finished, is_solved=state.is_solved)
+            await asyncio.to_thread(save_position, state.lesson, Position(state.card, state.ending))
         return {"card": screen}
 
     async def _vote(self, call: RouteCall) -> Answer:
         vote = call.body(Vote)
         poll = self._phone_poll
-        if poll is None or poll["round"] != vote.round or self._current.is_answered:
+        if poll is None or poll["round"] != vote.round or poll["is_closed"]:
             return {"error": "closed"}
         if vote.choice >= len(poll["texts"]["en"]["choices"]):
             raise StatusError(400)
@@ -385,7 +414,7 @@ class Classroom(ServerPart):
         """Compute what the projector and the phones get for the current card."""
         current = self._current
         index = current.card
-        self._projector_data = self._phone_poll = None
+        self._projector_data = self._remote_screen_data = self._phone_poll = None
         if not current.lesson:
             return
         presentation = self._presentations[current.lesson]
@@ -418,7 +447,9 @@ class Classroom(ServerPart):
             "votes": votes.counts(len(card.choices) if card else 0, is_one_each=current.is_one_each),
             "most_from_one": votes.most_from_one,
         }
-        if card and card.choices:
+        remote_cards = cards if current.is_answered else {lang: _without_answer(one) for lang, one in cards.items()}
+        self._remote_screen_data = {**self._projector_data, "texts": remote_cards, "challenge": {}}
+        if card and card.choices and not current.is_replayed:
             self._phone_poll = {
                 "round": f"{presentation.name}.{index}",
                 "texts": {
@@ -426,6 +457,7 @@ class Classroom(ServerPart):
                     for lang, translation in cards.items()
                 },
                 "answer": card.answer if current.is_answered else None,
+                "is_closed": votes.is_closed,
             }
             if current.surprises:
                 self._phone_poll["is_void"] = True
@@ -454,6 +486,15 @@ def _built_in_plans() -> dict[str, dict[str, Plan]]:
 
     pages = documents()
     return {lang: {plan.lesson.name: plan for plan in plans(pages, lang)} for lang in LANGUAGES}
+
+
+def _without_answer(card: Card) -> Card:
+    return replace(card, answer=None, result="", why="", reasons=(), steps=(), facts=()) if card.choices else card
+
+
+def _without_answers(lesson: Lesson) -> Lesson:
+    sheet = tuple((question, "") for question, _answer in lesson.sheet)
+    return replace(lesson, cards=tuple(map(_without_answer, lesson.cards)), sheet=sheet, challenge=None)
 
 
 def _with_usual_names(lesson: Lesson, lang: str) -> Lesson:

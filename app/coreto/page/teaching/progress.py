@@ -1,4 +1,4 @@
-"""Self-study progress, stored in `lessons/progress.json` in the data folder."""
+"""Where each lesson was left, and what was finished or solved, stored in `lessons/progress.json` in the data folder."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from coreto.store.files import make_folder, write_whole
 
 FOLDER = "lessons"
 FILE_NAME = "progress.json"
-FORMAT = 1
+FORMAT = 2
 BYTES_MAX = 200_000
 """Maximum size of the file; a longer one counts as damaged."""
 LESSONS_MAX = 200
@@ -29,14 +29,22 @@ class _Versioned(msgspec.Struct, frozen=True):
     format: int
 
 
+class Position(msgspec.Struct, frozen=True):
+    """Where a lesson was left."""
+
+    card: Annotated[int, msgspec.Meta(ge=0)] = 0
+    ending: str = ""
+    """After the last card: the closing page, such as `challenge`."""
+
+
 class Progress(_Versioned, frozen=True):
     """The contents of the file. Lessons are identified by their names."""
 
     lesson: str = ""
     """The lesson that was shown last."""
-    card: Annotated[int, msgspec.Meta(ge=0)] = 0
+    positions: dict[str, Position] = {}
     finished: tuple[str, ...] = ()
-    """The lessons whose last card was passed."""
+    """The lessons whose last page was reached."""
     solved: tuple[str, ...] = ()
     """The lessons whose challenge was solved, and the solved puzzles and exercises."""
 
@@ -58,13 +66,14 @@ class ProgressFile:
         with self._lock:
             return self._load() or Progress(FORMAT)
 
-    def note(self, lesson: str, card: int, *, is_finished: bool, is_solved: bool) -> None:
-        """Store the lesson and the card that the learner has reached."""
+    def note(self, lesson: str, position: Position, *, is_finished: bool, is_solved: bool) -> None:
+        """Store the position that a learner or a class has reached."""
 
         def with_position(old_progress: Progress) -> Progress:
             finished = _with_name(old_progress.finished, lesson) if is_finished else old_progress.finished
             solved = _with_name(old_progress.solved, lesson) if is_solved else old_progress.solved
-            return Progress(FORMAT, lesson, card, finished, solved)
+            positions = {**old_progress.positions, lesson: position}
+            return Progress(FORMAT, lesson, dict(list(positions.items())[-LESSONS_MAX:]), finished, solved)
 
         self._update(with_position)
 
@@ -93,8 +102,13 @@ class ProgressFile:
         try:
             with self._file.open("rb") as file:
                 content = file.read(BYTES_MAX)
-            is_newer = msgspec.json.decode(content, type=_Versioned).format > FORMAT
-            return None if is_newer else msgspec.json.decode(content, type=Progress)
+            version = msgspec.json.decode(content, type=_Versioned).format
+            if version > FORMAT:
+                return None
+            progress = msgspec.json.decode(content, type=Progress)
+            if version == 1 and progress.lesson:  # it has one `card`, of the lesson that was shown last
+                progress.positions[progress.lesson] = msgspec.json.decode(content, type=Position)
+            return msgspec.structs.replace(progress, format=FORMAT)
         except (OSError, ValueError, RecursionError, msgspec.DecodeError):
             return Progress(FORMAT)
 

@@ -36,6 +36,8 @@ class Votes:
     def __init__(self) -> None:
         self._votes: dict[str, _Vote] = {}
         """The vote of each voter; the latest vote is last."""
+        self.is_closed = False
+        """Whether the card's experiment has started, so that a voter could see its outcome."""
 
     def cast(self, voter: str, address: str, choice: int) -> bool:
         """Count a vote, instead of the voter's earlier one. Return False if there is no room for it."""

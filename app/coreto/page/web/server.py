@@ -13,9 +13,10 @@ import socket
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -57,6 +58,7 @@ PROCESSOR_SHARE = 0.1
 FRAME_SECONDS_MAX = 0.3
 """Longest time between two frames."""
 STOP_SECONDS = 5.0
+UNDO_SECONDS = 8.0
 FAILURES_MAX = 5
 """The web server starts again after a crash, and stops for good after this many. A failed request is no crash."""
 
@@ -68,6 +70,9 @@ class RunRequest(msgspec.Struct):
     lang: Language
     number: str
     """Chosen by the browser. A retry has the same number."""
+    undo: str = ""
+    """For a brief fault that the page injects by itself: the line that ends it. The browser sends that line soon, but
+    its tab may close first, so the server executes it after `UNDO_SECONDS` at the latest."""
 
 
 class Prompts(Protocol):
@@ -120,6 +125,8 @@ class PageServer:
         self.bots = 0
         """The number of bots that chat; for the teacher's page."""
         self._streams: dict[Stream, AccessLevel] = {}
+        self._undo_tasks: dict[str, asyncio.Task[None]] = {}
+        """The pending `RunRequest.undo` lines."""
         self._stop = threading.Event()
         self._sockets: list[socket.socket] = []
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -311,7 +318,26 @@ class PageServer:
         request = call.body(RunRequest)
         if self._prompts is None:
             raise StatusError(400)
-        return await self._prompts.run(tab, call.access_level, request.line, request.lang, request.number, call.machine)
+        run = partial(self._prompts.run, tab, call.access_level, lang=request.lang, machine=call.machine)
+        if request.undo:  # before the fault is injected: a closed tab cancels this handler
+            if call.access_level != "teach":
+                raise StatusError(403)
+            self._cancel_undo(request.undo)
+            undo = partial(run, request.undo, number=f"undo {request.number}")
+            self._undo_tasks[request.undo] = asyncio.create_task(self._undo_later(request.undo, undo))
+        answer = await run(request.line, number=request.number)
+        if "error" not in answer:
+            self._cancel_undo(request.line)
+        return answer
+
+    async def _undo_later(self, line: str, undo: Callable[[], Awaitable[object]]) -> None:
+        await asyncio.sleep(UNDO_SECONDS)
+        await undo()
+        del self._undo_tasks[line]
+
+    def _cancel_undo(self, line: str) -> None:
+        if task := self._undo_tasks.pop(line, None):
+            task.cancel()
 
     async def _stream(self, request: web.Request) -> web.StreamResponse:
         """Send the stream of a tab. It ends when the web interface switches to another cluster or scenario; the browser
@@ -364,6 +390,8 @@ class PageServer:
             sources.append(feed.read(has_all=call.access_level == "teach"))
         if call.access_level == "teach":
             sources.append(lines_on_change("here", self._audience))
+        elif call.access_level == "watch" and self._prompts is not None:  # for the turnout of a vote
+            sources.append(lines_on_change("here", lambda: {"phones": self.streams["chat"]}))
         sources += [part.stream_updates(call) for part in self._parts]
         while feed is self._view_routes.feed and not self._stop.is_set():
             messages = self._prompts.received(tab) if self._prompts is not None else []

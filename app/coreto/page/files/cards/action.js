@@ -59,6 +59,12 @@ export async function write(line, channel = HOME) {
   return { text, code: error ? code || "unknown" : "", index, user: talk.user };
 }
 
+/** The later line of a card that sets the same disk back to its normal speed. @param {string} line @param {Card} card */
+function undoOf(line, { action }) {
+  const undo = line.replace(/\S+$/, "0");
+  return action.slice(action.indexOf(line) + 1).includes(undo) ? undo : undefined;
+}
+
 /** Type one command, and return why it was refused, or "". @param {string} command @param {string} line @param {Card} card @returns {Promise<string>} */
 async function runCardCommand(command, line, card) {
   if (command === "kill" && isGone(clusterNow(), line.split(/\s+/)[1])) return ""; // a student has done it by hand
@@ -66,7 +72,7 @@ async function runCardCommand(command, line, card) {
     await runLine(talk, HOME, line);
     return "";
   }
-  const { error } = await runCommand(line);
+  const { error } = await runCommand(line, command === "slow-disk" ? undoOf(line, card) : undefined);
   if (error) return error;
   if (command === "partition") await afterCommand(isElectionOver);
   if (command === "skew" && card.lens === "clocks") await afterCommand(hasClockRound);

@@ -15,31 +15,33 @@ function voter() {
 }
 
 /** @param {{ poll: import("./types.js").Poll, post: (path: string, data: object) => Promise<any> }} props */
-export function Ballot({ poll: { round, texts, answer, is_void: isVoid }, post }) {
+export function Ballot({ poll: { round, texts, answer, is_closed: isClosed, is_void: isVoid }, post }) {
   const words = ballotTexts();
   const { question, choices } = texts[language()];
   const [kept, choice] = recall("vote").split(" ");
   const [mine, setMine] = useState(kept === round ? Number(choice) : -1);
-  const [state, setState] = useState(/** @type {"" | "sending" | "failed"} */ (""));
+  const [state, setState] = useState(/** @type {"" | "sending" | "failed" | "late"} */ (""));
   const [isFolded, setFolded] = useState(false);
   /** @param {number} wanted */
   const vote = async (wanted) => {
     setState("sending");
     const told = await post("vote", { round, voter: voter(), choice: wanted });
-    setState(told.error ? "failed" : "");
+    setState(told.error === "closed" ? "late" : told.error ? "failed" : "");
     if (told.error) return;
     remember("vote", `${round} ${told.choice}`);
     setMine(told.choice);
   };
-  if (isVoid) return html`<p class="poll-result wrong" role="status">${marked(question)} <b>${words.surprise}</b></p>`;
+  const lateNote = state === "late" && html` <b class="bad">${words.late}</b>`;
+  if (isVoid) return html`<p class="poll-result wrong" role="status">${marked(question)} <b>${words.surprise}</b>${lateNote}</p>`;
   if (answer !== null) {
     const look = mine < 0 ? "" : mine === answer ? "right" : "wrong";
-    return html`<p class="poll-result ${look}" role="status">${marked(question)} <b>${words.answer(letterOf(answer))}</b> ${marked(choices[answer].replace(/\.$/, ""))}. ${mine >= 0 && (mine === answer ? words.right : words.voted(letterOf(mine)))}</p>`;
+    return html`<p class="poll-result ${look}" role="status">${marked(question)} <b>${words.answer(letterOf(answer))}</b> ${marked(choices[answer].replace(/\.$/, ""))}. ${mine >= 0 && (mine === answer ? words.right : words.voted(letterOf(mine)))}${lateNote}</p>`;
   }
+  if (isClosed) return html`<p class="poll-result" role="status">${marked(question)} ${lateNote || html`<b>${words.closed}</b>`} ${mine >= 0 && words.voted(letterOf(mine))}</p>`;
   if (isFolded) return html`<button class="primary poll-return" onClick=${() => setFolded(false)}>${words.toVote}</button>`;
   return html`<section class="poll" aria-label=${words.vote}><h1>${marked(question)}</h1>
     ${choices.map((text, number) => html`<button class="poll-choice" aria-pressed=${number === mine} onClick=${() => vote(number)}><span class="num">${letterOf(number)}</span><span>${marked(text)}</span></button>`)}
-    <p class="poll-state" role="status">${state ? html`<b class=${state === "failed" ? "bad" : "soft"}>${words[state]}</b>`
+    <p class="poll-state" role="status">${state ? html`<b class=${state === "sending" ? "soft" : "bad"}>${words[state]}</b>`
       : mine >= 0 && html`<b class="ok"><${Icon} name="ok" /> ${words.voted(letterOf(mine))}</b><br /><span class="soft">${words.change}</span>`}</p>
     <button onClick=${() => setFolded(true)}>${words.toChat}</button>
   </section>`;

@@ -18,6 +18,7 @@ import { challengeNow, mayPresent, presenter, send } from "./presenter.js";
 /** @typedef {import("./types.js").Card} Card */
 
 const LINE_CHARACTERS_MAX = 200;
+const LARGE_CODE = { columns: 78, rows: 13 }; // what a projector shows with large text
 
 /** @param {{ lesson: Lesson }} props */
 const Glossary = ({ lesson }) =>
@@ -29,13 +30,19 @@ const Summary = ({ lesson }) =>
   html`<ul class="lesson-summary">${lesson.summary.map((text) => html`<li><span class="ok"><${Icon} name="ok" /></span><span>${marked(text)}</span></li>`)}</ul>
     <${Glossary} lesson=${lesson} />`;
 
+/** A class can't scroll, so the code gets full-size letters only if all of it then fits. @param {{ lines: string[] }} props */
+function Source({ lines }) {
+  const rows = lines.reduce((sum, line) => sum + (Math.ceil(line.length / LARGE_CODE.columns) || 1), 0);
+  return html`<pre class="lesson-source ${rows <= LARGE_CODE.rows ? "short" : ""}" tabindex="0"><code>${lines.map((line) => html`<span>${`${line}\n`}</span>`)}</code></pre>`;
+}
+
 /** The function comes from the running program, so it is never out of date. @param {{ code: import("./types.js").Term }} props */
 function Code({ code: term }) {
   const { name, meaning, code: file } = term;
   const [source, setSource] = useState("");
   useEffect(() => void app.link.get("code", { file, function: name }).then(setSource, () => {}), [file, name]);
   return html`<p>${marked(meaning)} <${CodeLink} term=${term} label=${term.is_link_dead ? `${file}: ${name}` : file} /></p>
-    ${source && html`<pre class="lesson-source" tabindex="0"><code>${source.trimEnd()}</code></pre>`}`;
+    ${source && html`<${Source} lines=${source.trimEnd().split("\n")} />`}`;
 }
 
 /** @param {SubmitEvent} event */

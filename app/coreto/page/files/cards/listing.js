@@ -1,8 +1,10 @@
 // The lessons that Coreto has: ours, and for the teacher the own ones. Also the files that go in and out.
 
+import { html } from "../base/view.js";
 import { app, change } from "../frame/app.js";
 import { language } from "../texts/catalogue.js";
 import { lessonTexts } from "../texts/lessons.js";
+import { confirmed } from "./confirmation.js";
 
 const RETRY_MS = 2000;
 const FILE_BYTES_MAX = 100_000; // as page/teaching/own_lessons.py
@@ -18,7 +20,8 @@ export const listing = {
   folder: "",
   plan_key: "",
   user: "",
-  progress: { lesson: "", card: 0, finished: [], solved: [] },
+  presented: {},
+  progress: { lesson: "", positions: {}, finished: [], solved: [] },
 };
 
 let lastRequestNumber = 0;
@@ -45,9 +48,13 @@ export async function addLesson(file) {
     .catch(() => null);
   if (!buffer) return lessonTexts().own.unreadable(file.name);
   const content = btoa(Array.from(new Uint8Array(buffer), (byte) => String.fromCharCode(byte)).join(""));
-  const { error = "" } = await app.link.post("cards", { name: file.name, content, lang: language() });
+  const upload = { name: file.name, content, lang: language() };
+  let answer = await app.link.post("cards", { ...upload, may_replace: false });
+  const texts = lessonTexts().own.replace;
+  if (answer.exists && (await confirmed({ ...texts, warning: texts.warning(answer.exists) })))
+    answer = await app.link.post("cards", upload);
   await loadLessons();
-  return String(error);
+  return String(answer.error ?? "");
 }
 
 /** Download the votes of a lesson as a table. @param {string} lesson */
@@ -59,4 +66,12 @@ export async function saveVotes(lesson) {
   const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(file), download });
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+}
+
+/** Whether a lesson may start from the beginning. If it has votes, ask. @param {string} lesson */
+export async function mayDiscardVotes(lesson) {
+  await loadLessons(); // the list may be older than the votes
+  const texts = lessonTexts();
+  const otherButton = html`<button onClick=${() => saveVotes(lesson)}>${texts.saveVotes}</button>`;
+  return !listing.voted.includes(lesson) || confirmed({ ...texts.restart, otherButton });
 }

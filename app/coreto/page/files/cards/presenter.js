@@ -16,7 +16,7 @@ import { language } from "../texts/catalogue.js";
 import { logIn, perform } from "./action.js";
 import { enterLine, judge } from "./challenge.js";
 import { isAlone, learner, player } from "./learner.js";
-import { loadLessons } from "./listing.js";
+import { listing, loadLessons, mayDiscardVotes } from "./listing.js";
 import { restore } from "./restoring.js";
 import { pin, showPicture } from "./scene.js";
 import { catchUp, clusterNow, isElectionOver, until } from "./waiting.js";
@@ -133,7 +133,7 @@ class RequestError extends Error {}
 
 /** Show a card, and wait until it comes through the stream, in order with the votes. @param {Partial<Presented>} cardState */
 async function present(cardState) {
-  const request = { is_one_each: player.shown?.is_one_each, ...cardState, is_alone: isAlone() };
+  const request = { is_one_each: player.shown?.is_one_each, ...cardState, is_replayed: player.isResuming };
   const { error, card } = await app.link.post("present", request);
   if (error) throw new RequestError(error);
   const keyOf = (/** @type {Presented | null} */ state) =>
@@ -171,6 +171,8 @@ function carryOut(effect) {
   switch (effect.kind) {
     case "fit":
       return obstaclesOf(effect.lesson);
+    case "confirm":
+      return mayDiscardVotes(effect.lesson);
     case "restore":
       return restore(effect.condition);
     case "cast":
@@ -206,8 +208,15 @@ export async function send(input, value) {
   }
 }
 
-/** Check a lesson against the cluster, repair what is broken, and show a card. @param {string} lesson */
-export const start = (lesson, isForced = false, card = 0) => send("start", { lesson, isForced, card });
+/** Check a lesson against the cluster, repair what is broken, and show its first card. @param {string} lesson */
+export const start = (lesson) => send("start", { lesson });
+
+/** Go on where a lesson was left. A class gets its votes back; for somebody alone, fresh pictures matter more. @param {string} lesson */
+export function resume(lesson) {
+  const answered = isAlone() ? undefined : listing.presented[lesson];
+  return send("start", { lesson, ...listing.progress.positions[lesson], answered });
+}
+
 export const advance = () => send("advance");
 export const back = () => send("back");
 export const skip = () => send("skip");

@@ -12,36 +12,35 @@ import { language } from "../texts/catalogue.js";
 import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
 import { Terms } from "./card.js";
-import { bookmark, ignoreSecondClicks, takeKey } from "./guiding.js";
+import { ignoreSecondClicks, takeKey } from "./guiding.js";
 import { LearnerCard } from "./learner-card.js";
 import { isAlone, learner, player } from "./learner.js";
 import { addLesson, listing, loadLessons, saveVotes } from "./listing.js";
 import { marked } from "./marked.js";
 import { PlanLink } from "./plan-link.js";
-import { hear, isElsewhere, lessonNow, mayPresent, presenter, start } from "./presenter.js";
+import { hear, isElsewhere, lessonNow, mayPresent, presenter, resume, send, start } from "./presenter.js";
 import { isForgotten, keepMoment } from "./scene.js";
 import "./way-in.js";
 
 /** @param {{ name: string }} props */
 function Misfit({ name }) {
   const texts = lessonTexts();
-  const { lesson, obstacles } = player.misfit;
+  const { lesson, wanted, obstacles } = player.misfit;
   if (lesson !== name || !obstacles.length) return null;
   return html`<div class="notice lesson-misfit" role="alert"><b>${texts.misfit}</b>${obstacles.map((text) => html`<p>${marked(text)}</p>`)}
-    <button onClick=${() => start(name, true)}>${texts.startAnyway}</button></div>`;
+    <button onClick=${() => send("start", { ...wanted, isForced: true })}>${texts.startAnyway}</button></div>`;
 }
 
-/** How far somebody alone has come in a lesson. @param {{ name: string }} props */
+/** How far a lesson has come, and the way back there. @param {{ name: string }} props */
 function ProgressMark({ name }) {
   const texts = learnerTexts();
-  const { finished, solved } = listing.progress;
-  const savedPosition = bookmark();
-  if (savedPosition?.lesson.name === name && savedPosition.card > 0 && mayPresent()) {
-    return html`<button class="lesson-resume" disabled=${presenter.isWorking} onClick=${() => start(name, false, savedPosition.card)}>${texts.resume(savedPosition.card + 1)}</button>`;
-  }
-  return (
-    finished.includes(name) && html`<b class="ok">${solved.includes(name) ? texts.solvedMark : texts.finished}</b>`
-  );
+  const { positions, finished, solved } = listing.progress;
+  const { card = 0, ending = "" } = positions[name] ?? {};
+  const mayResume = mayPresent() && (card > 0 || listing.voted.includes(name));
+  const mark = solved.includes(name) ? texts.solvedMark : finished.includes(name) && texts.finished;
+  const label = ending ? texts.resumeAt(texts.endings[ending]) : texts.resume(card + 1);
+  return html`${mark && isAlone() && html`<b class="ok">${mark}</b>`}
+    ${mayResume && html`<button class="lesson-resume" disabled=${presenter.isWorking} onClick=${() => resume(name)}>${label}</button>`}`;
 }
 
 /** Says why the picture does not follow the cluster. */
@@ -59,7 +58,7 @@ function LessonItem({ lesson, number }) {
       <p>${marked(goal)}</p><${Terms} lesson=${lesson} /><${PuzzlesOf} lesson=${name} /><${Steps} names=${further} /><${ExercisesOf} lesson=${name} />
       <p class="printed">${notes.map(([line, text]) => `${texts.own.line} ${line}: ${text}`).join("\n")}</p></details>
     <${PuzzleShortcuts} lesson=${name} /><${ExerciseShortcuts} lesson=${name} />
-    ${isAlone() && html`<${ProgressMark} name=${name} />`}
+    <${ProgressMark} name=${name} />
     ${listing.voted.includes(name) && html`<button onClick=${() => saveVotes(name)}>${texts.saveVotes}</button>`}
     ${!number && html`<code class="soft">${name}</code>`}<${PlanLink} name=${name} />
     ${mayPresent() && html`<button class="primary" disabled=${presenter.isWorking} onClick=${() => start(name)}>${texts.start}</button>`}

@@ -70,8 +70,15 @@ export interface Listing {
   voted: string[];
   /** Who is logged in at the prompt, or "". */
   user: string;
-  /** How far somebody alone has come. */
-  progress: { lesson: string; card: number; finished: string[]; solved: string[] };
+  /** The answered cards of each lesson that was presented since Coreto started. */
+  presented: Record<string, number[]>;
+  /** Where each lesson was left; `lesson` is the one that was shown last. */
+  progress: { lesson: string; positions: Record<string, Position>; finished: string[]; solved: string[] };
+}
+
+export interface Position {
+  card: number;
+  ending: Ending | "";
 }
 
 /** What became of a card's message. One that was stored has an `index` in the log, and no `code`. */
@@ -92,6 +99,11 @@ export interface Presented {
   /** After the last card, the challenge in each language. */
   challenge: Record<string, Card | null>;
   is_solved: boolean;
+  /** `CardState` in classroom.py explains these. */
+  voting: "" | "close" | "reopen";
+  is_continued: boolean;
+  is_finished: boolean;
+  ending: Ending | "";
   cast: Record<string, string[]>;
   /** The roles in its action that no server has. */
   vacant: string[];
@@ -136,6 +148,7 @@ export interface Attempt {
 /** What the lesson player asks of its driver. */
 export type Effect =
   | { kind: "fit"; lesson: string } // gives the obstacles to the lesson
+  | { kind: "confirm"; lesson: string } // gives whether its earlier votes, if any, may be discarded
   | { kind: "restore"; condition: Condition }
   | { kind: "cast"; moment: number } // gives the `cast` and the `moment`; 0 is the present
   | { kind: "recast" } // the same, just before an action
@@ -145,11 +158,12 @@ export type Effect =
   | { kind: "enter"; line: string } // gives `messages`, a `reply` or an `error`
   | { kind: "judge" }; // gives the objections to the attempt
 
-/** What a phone knows of a card with a vote. `answer` is null while the vote is open. */
+/** What a phone knows of a card with a vote. `answer` is null until the experiment is over. */
 export interface Poll {
   round: string;
   texts: Record<string, { question: string; choices: string[] }>;
   /** Whether the vote has closed without an answer, because the cluster did something else. */
   is_void?: boolean;
+  is_closed: boolean;
   answer: number | null;
 }

@@ -12,7 +12,7 @@ import { bookmark } from "./guiding.js";
 import { isAlone, player } from "./learner.js";
 import { listing, loadLessons } from "./listing.js";
 import { marked } from "./marked.js";
-import { mayPresent, presenter, start } from "./presenter.js";
+import { mayPresent, presenter, resume, start } from "./presenter.js";
 import { until } from "./waiting.js";
 
 const lessonIn = (address = "") => /[#&]lesson=([\w-]+)/.exec(address)?.[1] ?? "";
@@ -34,9 +34,9 @@ function isFirstScreen() {
   return hasLessons && !isExploring && hasNext && isAlone() && mayPresent() && !player.shown;
 }
 
-/** @param {string} name */
-async function begin(name, card = 0) {
-  await start(name, false, card);
+/** @param {string} name @param {(name: string) => Promise<void>} open */
+async function begin(name, open) {
+  await open(name);
   if (player.misfit.obstacles.length) showTab("learn");
 }
 
@@ -51,8 +51,8 @@ function FirstScreen() {
   };
   const button =
     lesson &&
-    html`<button class="primary" disabled=${presenter.isWorking} onClick=${() => begin(lesson.name, card)}>
-      <span>${listing.progress.lesson ? texts.goOn : texts.begin} ${number > 0 && `${texts.lesson(number)}: `}${marked(lesson.title)}${card > 0 && ` · ${texts.place(card + 1, lesson.cards.length)}`}</span></button>`;
+    html`<button class="primary" disabled=${presenter.isWorking} onClick=${() => begin(lesson.name, resume)}>
+      <span>${listing.progress.lesson ? texts.goOn : texts.begin} ${number > 0 && `${texts.lesson(number)}: `}${marked(lesson.title)}${card > 0 && card < lesson.cards.length && ` · ${texts.place(card + 1, lesson.cards.length)}`}</span></button>`;
   return html`<section class="lesson-invite" aria-label=${texts.title}><h1>${serverCount ? logTexts().overview.headline(serverCount) : "Coreto"}</h1>
     ${button}<button class="lesson-explore" onClick=${toOverview}>${texts.explore}</button></section>`;
 }
@@ -62,7 +62,7 @@ async function startRequestedLesson() {
   requestedLesson = "";
   await loadLessons();
   await until(() => !presenter.isWorking);
-  if (listing.en.some((lesson) => lesson.name === name) && player.shown?.lesson !== name) await begin(name);
+  if (listing.en.some((lesson) => lesson.name === name) && player.shown?.lesson !== name) await begin(name, start);
 }
 
 addPanel({ name: "way in", place: "top", isShown: isFirstScreen, View: FirstScreen });

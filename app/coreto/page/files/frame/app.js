@@ -99,10 +99,15 @@ export function goLive() {
   change({ walk: null, notice: "" });
 }
 
-/** Return to the present, and execute a line of the prompt. @param {string} line @returns {Promise<any>} its result, or { error } */
-export async function runCommand(line) {
+/**
+ * Return to the present, and execute a line of the prompt.
+ * @param {string} line
+ * @param {string} [undo] the line that will soon end this fault; Coreto executes it if this tab closes first
+ * @returns {Promise<any>} its result, or { error }
+ */
+export async function runCommand(line, undo) {
   if (!app.player.live) goLive();
-  const answer = await app.link.post("/run", { line, lang: language() });
+  const answer = await app.link.post("/run", { line, undo, lang: language() });
   change({ notice: answer.error ?? "" });
   return answer;
 }
@@ -112,8 +117,12 @@ export async function runCommand(line) {
 /** The texts of public messages, by sender and Lamport value. A journal has no texts. @type {Map<string, PublicText>} */
 const texts = new Map();
 
+/** The log index of the latest text that has arrived. */
+let latestTextIndex = 0;
+
 /** @param {PublicText} text */
 export function rememberMessage(text) {
+  latestTextIndex = Math.max(latestTextIndex, text.index);
   texts.set(`${text.clock} ${text.user}`, text);
   if (texts.size > TEXTS_MAX) texts.delete([...texts.keys()][0]);
 }
@@ -123,5 +132,11 @@ export function forgetMessages(isGone) {
   for (const [key, text] of texts) if (isGone(text)) texts.delete(key);
 }
 
+/** @param {import("../model/types.js").Entry} entry */
+const mayHaveText = ({ kind }) => kind === "publish" && page.isLive && !page.play && !page.isScript;
+
 /** The text of an entry, or "" if it has none or it is not known. @param {import("../model/types.js").Entry} entry */
-export const textOf = ({ kind, stamp, user }) => (kind === "publish" && page.isLive && !page.play && !page.isScript ? (texts.get(`${stamp} ${user}`)?.message ?? "") : "");
+export const textOf = (entry) => (mayHaveText(entry) ? (texts.get(`${entry.stamp} ${entry.user}`)?.message ?? "") : "");
+
+/** The journal reports an entry a moment before the chat has its text. @param {import("../model/types.js").Entry} entry */
+export const isTextOnItsWay = (entry) => mayHaveText(entry) && entry.index > latestTextIndex;

@@ -32,6 +32,8 @@ function belongsTo(target, key) {
   if (target.matches("select")) return ["arrowup", "arrowdown", "enter", "escape"].includes(key);
   if (target.matches(".chat-composer textarea, input:not([type=checkbox])")) return !key.startsWith("page");
   if (target.matches("textarea, [contenteditable]")) return true;
+  const scrolls = target !== document.body && target.scrollHeight > target.clientHeight + 1 && getComputedStyle(target).overflowY === "auto";
+  if (scrolls && (key === "arrowup" || key === "arrowdown")) return true;
   if (target.matches("a")) return key === "enter";
   return (key === "enter" || key === " ") && target.matches("button, summary, input");
 }

@@ -98,11 +98,13 @@ function Track() {
 export function Timeline() {
   const { player } = app;
   const words = frameTexts().timeline;
+  // A recording follows its newest frame only while it loads. Before Coreto has answered, the page may be either.
+  const liveLabel = page.isLive && page.right ? words.live : words.loading;
   /** @param {{ target: HTMLSelectElement }} event */
   const setSpeed = ({ target }) => (player.speed = Number(target.value));
   return html`<div class="timeline row ${(player.live && !isStale()) || page.walk ? "" : "past"}">
     <button class="mode" title=${player.playing ? words.hold : words.play} onClick=${togglePlaying}>
-      <${Icon} name=${player.playing ? "pause" : "play"} />${isStale() ? words.stale : player.live ? words.live : player.playing ? words.playing : words.held}
+      <${Icon} name=${player.playing ? "pause" : "play"} />${isStale() ? words.stale : player.live ? liveLabel : player.playing ? words.playing : words.held}
     </button>
     <button aria-label=${words.back} title=${words.back} onClick=${() => stepByEvent(-1)}><${Icon} name="back" /></button>
     <button aria-label=${words.on} title=${words.on} disabled=${player.live} onClick=${() => stepByEvent(1)}><${Icon} name="next" /></button>

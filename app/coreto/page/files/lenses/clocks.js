@@ -45,6 +45,13 @@ function beforeCard({ name, ahead }) {
   return Math.abs(earlier - ahead) > NARROW_SECONDS ? earlier : undefined;
 }
 
+/** Whether a card has turned every clock. A round that was under way then has seen only some of them move, and explains nothing. */
+function hasCardTurnedAll() {
+  const { history, at } = app.player;
+  const turns = history.spans.faults.filter(({ told, since }) => told.event.fault === "skew" && since > page.cardActed && since <= at);
+  return page.cardActed > 0 && dialsNow().every(({ name }) => turns.some(({ told }) => told.event.target === name));
+}
+
 function whyNoRound() {
   const { history, at } = app.player;
   const lastRoundAt = history.rounds.findLast(({ time }) => time <= at)?.time ?? 0;
@@ -69,7 +76,7 @@ function sentenceOf(round, phase, isSupposed) {
   if (phase === AVERAGE || phase === ADJUST) return phase === AVERAGE ? words.average(round.average) : words.adjust;
   if (isSupposed) return words.supposed;
   if (error) return words.movedWrong(round.number, liars, error);
-  if (phase === OVER && round.clocks.some(wasMoved)) return words.corrected(round.number, liars);
+  if (phase === OVER && round.clocks.some(wasMoved) && !hasCardTurnedAll()) return words.corrected(round.number, liars);
   if (phase === OVER) return dialsNow().some((dial) => beforeCard(dial) !== undefined) ? words.setFromOutside : words.quiet;
   if (round.tolerance > NARROW_SECONDS && !liars.length) return words.wide(NARROW_SECONDS, round.tolerance);
   return liars.length ? words.strike(liars) : words.noLiar;
@@ -84,7 +91,7 @@ function Picture({ real, round, phase }) {
     return which && clock && which.ahead + (clock.offset ?? 0);
   };
   if (!round || !real || phase === OVER) {
-    const isCorrected = real?.clocks.some(wasMoved);
+    const isCorrected = real?.clocks.some(wasMoved) && !hasCardTurnedAll();
     const now = dialsNow().map((dial) => ({ ...dial, before: isCorrected ? before(real, dial.name) : beforeCard(dial) }));
     const stopped = stoppedServers();
     const seconds = real ? Math.max(0, Math.floor(app.player.at - real.time)) : 0;

@@ -1,6 +1,6 @@
 // What the lenses say about an entry of the log, and which message they follow.
 
-import { app, page, textOf } from "../frame/app.js";
+import { app, isTextOnItsWay, page, textOf } from "../frame/app.js";
 import { votersOf } from "../model/cluster.js";
 import { isMessage, journeyOf } from "../model/log.js";
 import { entryOfStored } from "../model/pinned.js";
@@ -34,6 +34,7 @@ export function labelOf(entry) {
   const kind = Object.hasOwn(kinds, entry.kind) ? kinds[entry.kind] : entry.kind;
   const kindLabel = ["join", "leave"].includes(entry.kind) ? `${kind} #${entry.topic}` : kind;
   if (!text && entry.kind === "repeat") return { text: repeat(entry.topic), isText: false };
+  if (text === "" && isTextOnItsWay(entry)) return { text: "…", isText: false };
   return { text: text || kindLabel, isText: Boolean(text) };
 }
 

@@ -58,8 +58,8 @@ export class LessonPlayer {
   /** A class may prepare the cluster by hand, so with a class only `tryAgain` restores it between two cards. */
   isAlone = true;
   notes = freshNotes(0);
-  /** The lesson that does not fit the cluster, and why. */
-  misfit = { lesson: "", obstacles: /** @type {string[]} */ ([]) };
+  /** The lesson that does not fit the cluster, the input that tried to start it, and why. */
+  misfit = { lesson: "", wanted: {}, obstacles: /** @type {string[]} */ ([]) };
   /** Whether the card's action is under way. */
   isActing = false;
   /** Whether the cards before the one at which the learner stopped are being repeated. */
@@ -181,17 +181,49 @@ const resultBefore = ({ shown, lesson }, cardIndex) =>
 /** @param {LessonPlayer} player @param {number} cardIndex */
 const needsOf = (player, cardIndex) => resultBefore(player, cardIndex)?.condition ?? HEALTHY;
 
-/** @param {LessonPlayer} player @param {{ lesson: string, card?: number, isForced?: boolean }} wanted @returns {Flow} */
-function* start(player, { lesson, card = 0, isForced = false }) {
-  player.misfit = { lesson, obstacles: isForced ? [] : yield { kind: "fit", lesson } };
+/**
+ * Start a lesson, or continue it at `card`, and after the last card at `ending`. `answered` has the answered cards of
+ * the presentation that Coreto still has, if any.
+ * @param {LessonPlayer} player
+ * @param {{ lesson: string, card?: number, ending?: Ending | "", answered?: number[], isForced?: boolean }} wanted
+ * @returns {Flow}
+ */
+function* start(player, wanted) {
+  const { lesson, card = 0, ending, answered, isForced = false } = wanted;
+  player.misfit = { lesson, wanted, obstacles: isForced ? [] : yield { kind: "fit", lesson } };
   if (player.misfit.obstacles.length) return;
-  yield { kind: "restore", condition: HEALTHY };
-  if (player.shown?.lesson === lesson) yield { kind: "present", wanted: {} };
+  if (answered) yield* rejoin(player, lesson, card, answered);
+  else {
+    if (!(yield { kind: "confirm", lesson })) return;
+    yield { kind: "restore", condition: HEALTHY };
+    if (player.shown?.lesson === lesson) yield { kind: "present", wanted: {} };
+    yield* ending ? show(player, lesson, card, 0) : replay(player, lesson, card);
+  }
+  if (ending && !player.card) yield* turnToEnding(player, ending);
+}
+
+/**
+ * Return to a presentation with its votes and results, and give the cluster the condition that it had.
+ * @param {LessonPlayer} player @param {string} lesson @param {number} card @param {number[]} answered @returns {Flow}
+ */
+function* rejoin(player, lesson, card, answered) {
+  player.isResuming = true;
+  yield { kind: "present", wanted: { lesson, card, is_answered: answered.includes(card), is_continued: true } };
+  yield { kind: "restore", condition: needsOf(player, Infinity) };
+  player.isResuming = false;
+  yield* turnTo(player, card);
+}
+
+/** Repeat the cards before `card`, which it depends on. @param {LessonPlayer} player @param {string} lesson @param {number} card @returns {Flow} */
+function* replay(player, lesson, card) {
   player.isResuming = card > 0;
   yield* show(player, lesson, 0, 0);
+  if (!card) return;
   while (player.card && player.phase !== "surprised" && shownBy(player).card < card) {
     yield* player.isOpen ? repeatCard(player) : turnTo(player, shownBy(player).card + 1);
   }
+  player.isResuming = false;
+  yield { kind: "present", wanted: shownBy(player) }; // the same card, but now as the place where the lesson is
 }
 
 /** A server that the lesson has restarted may take over in mid-card. The next attempt knows the new roles. @param {LessonPlayer} player @returns {Flow} */
@@ -210,10 +242,11 @@ function* leave() {
 /**
  * Show a card without its answer, and answer it if that needs nothing from the learner.
  * @param {LessonPlayer} player @param {string} lesson @param {number} cardIndex @param {number} moment 0 for the present
+ * @param {Presented["voting"]} voting
  * @returns {Flow}
  */
-function* show(player, lesson, cardIndex, moment) {
-  yield { kind: "present", wanted: { lesson, card: cardIndex, ...(yield { kind: "cast", moment }) } };
+function* show(player, lesson, cardIndex, moment, voting = "") {
+  yield { kind: "present", wanted: { lesson, card: cardIndex, voting, ...(yield { kind: "cast", moment }) } };
   const { card, phase } = player;
   if (!card || phase !== "ready") return;
   if (!card.action.length || (card.moves.length && card.action.every(isShow))) yield* answer(player);
@@ -232,7 +265,15 @@ function* turnTo(player, cardIndex) {
   } else if (cardIndex >= 0) {
     if (card && player.isAlone && needsCluster(card)) yield { kind: "restore", condition: needsOf(player, cardIndex) };
     yield* show(player, lesson, cardIndex, 0);
+    if (!card) yield* reportEnding(player);
   }
+}
+
+/** Tell Coreto the closing page, which it stores as the lesson's position. @param {LessonPlayer} player @returns {Flow} */
+function* reportEnding(player, isSolved = false) {
+  const { lesson, card, moment } = shownBy(player);
+  const closingPage = { ending: player.ending, is_finished: !player.endingAt(1), is_solved: isSolved };
+  yield { kind: "present", wanted: { lesson, card, moment, ...closingPage } };
 }
 
 /** @param {LessonPlayer} player @param {number} [choice] @returns {Flow} */
@@ -244,6 +285,9 @@ function* answer(player, choice) {
   else return;
   const condition = needsOf(player, cardIndex);
   player.isActing = true;
+  if (card.choices.length && !player.isAlone) {
+    yield { kind: "present", wanted: { lesson, card: cardIndex, moment: shownBy(player).moment, voting: "close" } };
+  }
   if (needsCluster(card)) {
     if (player.isAlone) yield { kind: "restore", condition };
     yield { kind: "present", wanted: { lesson, card: cardIndex, ...(yield { kind: "recast" }) } };
@@ -257,7 +301,7 @@ function* answer(player, choice) {
 function* tryAgain(player) {
   const { lesson, card } = shownBy(player);
   yield { kind: "restore", condition: needsOf(player, card) };
-  yield* show(player, lesson, card, 0);
+  yield* show(player, lesson, card, 0, "reopen");
 }
 
 /** @param {LessonPlayer} player */
@@ -272,8 +316,15 @@ function* nextStep(player) {
 /** @param {LessonPlayer} player @returns {Flow} */
 function* back(player) {
   const ending = player.endingAt(-1);
+  const { lesson, card, results } = shownBy(player);
   if (player.notes.step) player.notes.step -= 1;
-  else yield* ending ? turnToEnding(player, ending) : turnTo(player, shownBy(player).card - 1);
+  else if (ending) yield* turnToEnding(player, ending);
+  else if (player.card || results.length) yield* turnTo(player, card - 1);
+  else {
+    // The lesson was continued at a closing page, so none of the cards that the last one depends on has run.
+    yield { kind: "restore", condition: HEALTHY };
+    yield* replay(player, lesson, card - 1);
+  }
 }
 
 /** A challenge begins and ends with a healthy cluster. @param {LessonPlayer} player @param {Ending} ending @returns {Flow} */
@@ -287,6 +338,7 @@ function* turnToEnding(player, ending) {
     attempt.began = shownBy(player).moment;
   }
   Object.assign(player.notes, { ending, attempt, step: 0 });
+  yield* reportEnding(player);
 }
 
 /** @param {LessonPlayer} player @param {string} [nextLesson] the name of the next lesson @returns {Flow} */
@@ -314,10 +366,9 @@ function* enter({ notes: { attempt } }, line) {
 /** @param {LessonPlayer} player @returns {Flow} */
 function* check(player) {
   const { attempt } = player.notes;
-  const { lesson, card } = shownBy(player);
   attempt.objections = null;
   const objections = yield { kind: "judge" };
-  if (!objections.length) yield { kind: "present", wanted: { lesson, card, is_solved: true } };
+  if (!objections.length) yield* reportEnding(player, true);
   Object.assign(attempt, { objections, isSolved: !objections.length });
 }
 

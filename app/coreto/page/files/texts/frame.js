@@ -45,7 +45,7 @@ const en = {
   },
   timeline: {
     label: "Moment shown",
-    live: "Live",
+    live: "Live", loading: "Loading …",
     held: "Paused",
     stale: "Past",
     playing: "Replay",
@@ -106,7 +106,7 @@ const pt = {
   },
   timeline: {
     label: "Momento mostrado",
-    live: "Ao vivo",
+    live: "Ao vivo", loading: "Carregando …",
     held: "Parado",
     stale: "Passado",
     playing: "Reprise",
