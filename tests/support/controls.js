@@ -10,11 +10,13 @@
     for (let box = control.parentElement; box; box = box.parentElement) {
       const { overflowY } = getComputedStyle(box);
       if (overflowY === "visible" && box !== document.documentElement) continue;
-      const limit = box === document.documentElement ? new DOMRect(0, 0, innerWidth, innerHeight) : box.getBoundingClientRect();
+      const limit =
+        box === document.documentElement ? new DOMRect(0, 0, innerWidth, innerHeight) : box.getBoundingClientRect();
       const beyond = Math.max(limit.left - left, right - limit.right, limit.top - top, bottom - limit.bottom);
       // Long texts and lists scroll; the picture and the card's frame must fit.
       const mayScroll = box.matches(".lesson-text, .chat-messages, .transit");
-      if (beyond > SLACK && !mayScroll) found.push(`${nameOf(control)} is ${Math.round(beyond)} px outside ${box.className}`);
+      if (beyond > SLACK && !mayScroll)
+        found.push(`${nameOf(control)} is ${Math.round(beyond)} px outside ${box.className}`);
       [left, right] = [Math.max(left, limit.left), Math.min(right, limit.right)];
       [top, bottom] = [Math.max(top, limit.top), Math.min(bottom, limit.bottom)];
       if (left >= right || top >= bottom) break;

@@ -47,7 +47,7 @@ def test_channel_opens_at_the_first_of_many_unread_messages_and_counts_fall_whil
         ana.type("/channel other")
         ana.is_in("# other")
         write(client, ["@ana first", *(f"m{number}" for number in range(2, 90)), "@ana last"])
-        ana.page.wait_for_function(f"({COUNTS})().join() === '90,2'")
+        ana.page.wait_for_function(f"() => ({COUNTS})().join() === '90,2'")
         ana.open("geral")
         expect(ana.page.locator(".chat-rule.unread")).to_be_in_viewport()
         expect(ana.message("@ana first")).to_be_in_viewport()
@@ -59,7 +59,7 @@ def test_channel_opens_at_the_first_of_many_unread_messages_and_counts_fall_whil
         assert ana.page.evaluate(COUNTS) in ([50, 1], [51, 1])
         ana.page.click(".chat-to-end")
         expect(ana.message("@ana last")).to_be_in_viewport()
-        ana.page.wait_for_function(f"({COUNTS})().join() === '0,0'")
+        ana.page.wait_for_function(f"() => ({COUNTS})().join() === '0,0'")
 
         # More than the servers count arrive while the phone's screen is off.
         ana.hide(is_hidden=True)

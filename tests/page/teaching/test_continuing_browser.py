@@ -54,7 +54,7 @@ def test_class_keeps_its_place_and_votes_after_a_slip_and_cannot_vote_during_the
         prof.tap("End the lesson")
         row.get_by_text("Continue at card 2").click()
         expect(page.locator(".lesson-tally b")).to_have_text(["0", "1", "0"])
-        page.wait_for_function("coreto.app.player.history.newest.roles.s3.life === 'down'")
+        page.wait_for_function("() => coreto.app.player.history.newest.roles.s3.life === 'down'")
         prof.tap("End the lesson")
         row.locator("button.primary").click()
         prof.tap("Discard and start")

@@ -33,7 +33,7 @@ def screens(prof, name):
         for is_answered in (False, True) if card.choices else (True,):
             page.evaluate(SHOW, {"lesson": name, "card": index, "is_answered": is_answered})
             if card.script and (is_answered or card.before):
-                page.wait_for_function("coreto.page.isScript")
+                page.wait_for_function("() => coreto.page.isScript")
             yield f"{name}-{index + 1}-{'answer' if is_answered else 'question'}"
     page.evaluate(SHOW, {"lesson": name, "card": len(lesson.cards)})
     for ending in ("summary", "challenge", "code", "sheet"):
