@@ -127,6 +127,9 @@ class Machine:
             flags = (*flags, "--no-page")
         self._process = self._spawn((*self.command, "--data", self.data, *flags), self._answers, self._screen)
         started = "is listening on|Leave: /quit|has replaced this machine"
+        eventually(lambda: not self.runs or re.search(f"{started}|Join code", self.unread))
+        if self.runs and "Join code" in self.unread:  # its user has none at hand, and follows the advice instead
+            os.write(self._keyboard, b"\n")
         require(eventually(lambda: not self.runs or re.search(started, self.unread)), "no hang", self.unread)
         with self._screen.open("a") as screen:  # with --json, the reason for a failed start is among the answers
             screen.writelines(f"{json.loads(line)['error']}\n" for line in self._answers.read_text().splitlines())

@@ -91,9 +91,9 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
     key, teacher = options.lab_key, options.teacher
     if key is None:
         # Ask even if the folder has a key: it may be that of a cluster which once ran on this machine.
-        key = ask_for_code(_("Join code, from /invite teacher (hidden as you type):")) or read_key(folder.path)
+        key = ask_for_code(_("Join code (or Enter for the one saved here):")) or read_key(folder.path)
         if key is not None and teacher is None:
-            teacher = ask_for_code(_("Teacher's code (press Enter if you don't have it):"))
+            teacher = ask_for_code(_("Teacher's code (or Enter if you don't have it at hand):"))
     if key is None:
         message = _(
             "--take-over needs the codes that /invite teacher showed: type them when asked, or add --join CODE "
