@@ -138,18 +138,16 @@ async function fetchFrom(other, address) {
 // Says that we live, and finds the others. Of all that live, the one with the highest rank coordinates.
 async function lookAround() {
   await ask(reference, "heartbeat", { user: name, address });
-  let alive = [];
+  const alive = [];
   for (const row of (await ask(reference, "list"))?.list ?? [])
     if (row.name === name || (await fetchFrom(row.name, row.addr))) alive.push(row);
-  if (!alive.some((row) => row.name === coordinator)) {
-    // It is gone, so hold an election among those that answer.
-    const answers = await Promise.all(alive.map((row) => row.name === name || ask(row.addr, "election")));
-    alive = alive.filter((_row, index) => answers[index]);
-  }
   others = new Map(alive.filter((row) => row.name !== name).map((row) => [row.name, row.addr]));
   const former = coordinator;
   coordinator = alive.sort((one, other) => other.rank - one.rank)[0]?.name ?? "";
-  if (coordinator === name && former !== name) await publisher.send(["servers", pack("election", { coordinator })]);
+  if (coordinator !== name || former === name) return;
+  // The assignment's election: ask the others, then announce the winner.
+  for (const place of others.values()) await ask(place, "election");
+  await publisher.send(["servers", pack("election", { coordinator })]);
 }
 
 appendFileSync(file, "");

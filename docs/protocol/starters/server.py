@@ -171,11 +171,11 @@ def look_around(news):
     ask(REFERENCE, "heartbeat", user=NAME, address=ADDRESS)
     rows = {row["name"]: row for row in (ask(REFERENCE, "list") or {}).get("list", [])}
     others = {name: row["addr"] for name, row in rows.items() if name != NAME and fetch(name, row["addr"])}
-    if coordinator not in {NAME, *others}:  # it is gone, so hold an election among those that answer
-        others = {name: address for name, address in others.items() if ask(address, "election")}
     alive = rows.keys() & {NAME, *others}
     former, coordinator = coordinator, max(alive, key=lambda name: rows[name]["rank"], default="")
     if coordinator == NAME != former:
+        for address in others.values():  # the assignment's election: ask the others, then announce the winner
+            ask(address, "election")
         news.send_multipart([b"servers", pack("election", {"coordinator": NAME})])
 
 

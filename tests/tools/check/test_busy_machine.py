@@ -169,6 +169,7 @@ def test_checker_sees_an_announcement_sent_between_two_slow_kills():
         callers=dict.fromkeys((1, 2, 3)),
         name_of="s{}".format,
         stop=stop,
+        announced_coordinator=lambda: "",
         keep_busy=lambda _seconds, holds, messages: holds(recorder.snapshot()),
     )
     killed, told = GroupSteps(group, recorder, CheckJob("server", Recipe(("true",), ".")))._kill_and_listen([1, 3])

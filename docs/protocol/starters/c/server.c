@@ -335,6 +335,11 @@ static void look_around(void *news, const char *address)
     strcpy(coordinator, best);
     pthread_mutex_unlock(&lock);
     if (!strcmp(best, name) && strcmp(former, name)) {
+        for (int i = 0; i < count; i++) { /* the assignment's election: ask the others, then announce the winner */
+            struct message answer;
+            ask(found[i].address, &answer, "election", NULL);
+            forget(&answer);
+        }
         zmq_send(news, "servers", 7, ZMQ_SNDMORE);
         reply(news, "election", "coordinator", name, NULL);
     }

@@ -250,6 +250,9 @@ func lookAround(news Socket, reference, address string) {
 	others, coordinator = found, best
 	lock.Unlock()
 	if best == name && former != name {
+		for _, place := range found { // the assignment's election: ask the others, then announce the winner
+			ask(place, "election", Map{})
+		}
 		news.send([]byte("servers"), pack("election", Map{"coordinator": name}))
 	}
 }

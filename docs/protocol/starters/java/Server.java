@@ -194,6 +194,8 @@ class Server extends Course {
         others = found;
         coordinator = best;
         if (best.equals(name) && !former.equals(name)) {
+            // The assignment's election: ask the others, then announce the winner.
+            for (String place : found.values()) ask(place, "election", map());
             news.sendMore(bytes("servers"));
             news.send(pack("election", map("coordinator", name)));
         }
