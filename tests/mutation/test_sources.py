@@ -164,12 +164,14 @@ def test_client_over_the_limit_is_refused_after_a_delay():
         ("tcp://teacher:1", "tcp://reference:2", False, True),
         ("tcp://teacher:1", f"tcp://{ELSEWHERE}:2", False, True),
         ("tcp://teacher:1", "tcp://lab-02:2", False, True),
+        ("tcp://lab-02:1", "tcp://lab-02:2", False, True),
         ("tcp://teacher:1", "ipc://anything", False, False),
         ("ipc://broker", "ipc://s1", True, True),
     ],
 )
 def test_proof_of_the_owner_secret_is_never_sent_to_a_remote_machine(monkeypatch, broker, address, with_proof, without):
     monkeypatch.setattr(socket, "gethostname", lambda: "this-computer")
+    monkeypatch.setattr(connections_module, "look_up", {"teacher": "127.0.1.1"}.get)
 
     def may_enter(name):
         return Connections(
@@ -190,6 +192,7 @@ def test_proof_of_the_owner_secret_is_never_sent_to_a_remote_machine(monkeypatch
 )
 def test_teacher_of_separate_roles_enters_a_remote_server_without_the_proof(monkeypatch, address, has_proof):
     routing_ids = []
+    monkeypatch.setattr(connections_module, "look_up", {"teacher": "127.0.1.1"}.get)
     monkeypatch.setattr(connections_module, "Connection", lambda *arguments: routing_ids.append(arguments[-1]))
     config = ConnectionConfig(
         "tcp://teacher:1", "tcp://reference:9", "either", "float", Directory(), OWNER.new_routing_id

@@ -87,12 +87,11 @@ static void catch_up(struct topic *topic)
 
 static void say(const char *user, const char *channel, char *line)
 {
-    char *receiver = strncmp(line, "/message ", 9) == 0 ? line + 9 : NULL;
-    char *said = receiver ? strchr(receiver, ' ') : NULL;
+    char *said = strncmp(line, "/message ", 9) == 0 ? strchr(line + 9, ' ') : NULL;
     line[strcspn(line, "\r\n")] = 0;
     if (said) {
         *said = 0;
-        complain(ask("message", "src", user, "dst", receiver, "message", said + 1, "id", new_id(), NULL));
+        complain(ask("message", "src", user, "dst", line + 9, "message", said + 1, "id", new_id(), NULL));
     } else if (line[0] == '/') { /* a mistyped /message must not be published */
         puts("To write to one person: /message bia text");
     } else if (line[0]) {
