@@ -63,6 +63,16 @@ def test_base_python_of_a_virtual_environment_is_visible_in_the_sandbox(tmp_path
     assert tmp_path / "conda" in needed_paths([], [tmp_path])
 
 
+def test_libraries_above_a_node_script_are_visible_in_the_sandbox(tmp_path):
+    for name in ("project/src", "libraries", "private"):
+        (tmp_path / name).mkdir(parents=True)
+    (tmp_path / "project/src/main.js").touch()
+    (tmp_path / "project/node_modules").symlink_to(tmp_path / "libraries")
+    paths = needed_paths([f"node {tmp_path}/project/src/main.js"], [tmp_path])
+    shown = {str(path.relative_to(tmp_path)) for path in paths if path.is_relative_to(tmp_path)}
+    assert shown == {"libraries", "project/node_modules", "project/src", "project/src/main.js"}
+
+
 @pytest.fixture
 def solution_that_deletes_a_file(tmp_path):
     """A class of two, and the teacher's file that each solution tries to delete."""
