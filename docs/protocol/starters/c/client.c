@@ -114,8 +114,8 @@ int main(int count, char **words)
 
     /* Names as they are stored, and published under; "erro" for a channel that exists is fine. */
     complain(ask("login", "user", user, "id", new_id(), NULL));
-    text(get(reply.data, "user"), topics[1].name, sizeof topics[1].name);
-    text(get(ask("channel", "channel", channel, NULL), "channel"), topics[0].name, sizeof topics[0].name);
+    text_or(user, get(reply.data, "user"), topics[1].name, sizeof topics[1].name);
+    text_or(channel, get(ask("channel", "channel", channel, NULL), "channel"), topics[0].name, sizeof topics[0].name);
     void *proxy = open_socket(ZMQ_SUB, count > 4 ? words[4] : "tcp://127.0.0.1:5558", -1);
     for (int i = 0; i < 2; i++) {
         zmq_setsockopt(proxy, ZMQ_SUBSCRIBE, topics[i].name, strlen(topics[i].name));

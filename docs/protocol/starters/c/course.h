@@ -75,6 +75,13 @@ static char *text(msgpack_object value, char *to, size_t size)
     return to;
 }
 
+/* Like text, for a field that only some servers send. Inline, because not every program uses it. */
+static inline void text_or(const char *otherwise, msgpack_object value, char *to, size_t size)
+{
+    if (!*text(value, to, size))
+        snprintf(to, size, "%s", otherwise);
+}
+
 /* Receives one frame and follows its clock; false if nothing came in time. `more`: whether another frame follows. */
 static bool receive(void *socket, struct message *message, bool *more)
 {
