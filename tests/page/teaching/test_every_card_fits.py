@@ -47,7 +47,7 @@ def screens(prof, name):
 def problems(prof, picture):
     prof.page.evaluate(SETTLED)
     prof.picture(picture)
-    found = prof.page.evaluate(CONTROLS) + unreadable_texts(prof.page, ".lesson-text, .lesson-source")
+    found = prof.page.evaluate(CONTROLS) + unreadable_texts(prof.page, ".lesson-text, .transit")
     return {picture: found} if found else {}
 
 
