@@ -105,6 +105,8 @@ class History(Request, frozen=True, tag="history"):
 
     `after` and `before` are values of `seq`, or log indexes if both `user` and `peer` are given.
 
+    In a channel, `after_index` is an alternative to `after`: a log index, such as a read position.
+
     `created` is the id of the channel, from an earlier reply. It finds the channel even if it has been renamed.
 
     With `others`, one request reads several channels. A student's server may ignore that field.
@@ -118,6 +120,7 @@ class History(Request, frozen=True, tag="history"):
     limit: int = HISTORY_ROWS_DEFAULT
     created: int = 0
     others: tuple[OtherChannel, ...] = ()
+    after_index: int | None = None
 
 
 class Search(Request, frozen=True, tag="search"):

@@ -13,6 +13,7 @@ the reply fields `topic` and `topics`, it is a channel's one-line description.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import Any, NamedTuple
@@ -318,6 +319,8 @@ def _renaming_author(request: History, chat: Chat, log: ReplicatedLog) -> dict[s
 
 def history(request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalogue) -> dict[str, Any]:
     """Return one page of stored messages, the oldest first, and whether there are `more`."""
+    if request.channel and request.after_index is not None:
+        request = msgspec.structs.replace(request, after=_last_seq_up_to(request.after_index, request.channel, chat))
     stored, available_count = _locate_messages(request, chat, log)
     messages: list[dict[str, Any]] = []
     total_bytes = 0
@@ -332,6 +335,13 @@ def history(request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalog
         messages.reverse()
     chat.tables.work.seconds += 2 * ROW_COST * len(messages)
     return {"status": "OK", "messages": messages, "more": len(messages) < available_count}
+
+
+def _last_seq_up_to(log_index: int, channel: str, chat: Chat) -> int:
+    """Return the `seq` of a channel's last message up to a log index, or 0. Both grow together, so bisect."""
+    key = chat.messages_key(channel)
+    seqs = range(1, chat.last_seq(channel) + 1)
+    return bisect_right(seqs, (log_index,), key=lambda seq: chat.tables.get("messages", (key, seq)) or ())
 
 
 def _locate_messages(request: History, chat: Chat, log: ReplicatedLog) -> tuple[Iterator[CachedMessage], int]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from contextlib import suppress
 from functools import partial
 from typing import Annotated, Any, Literal
@@ -169,48 +168,28 @@ class HistoryRequest(ChatRequest):
 
 
 def read_history(tab: TabSession, request: HistoryRequest) -> JsonObject:
-    page = _read_page(tab, request, before=request.before, after=request.after)
+    page = _read_page(tab, request, {"before": request.before, "after": request.after})
     read_until = request.unread_after
     if read_until is None or not page["more"] or page["messages"][0]["index"] <= read_until:
         return page
-    return _first_unread_page(tab, request, read_until, page["messages"][0]) or page
+    return _first_unread_page(tab, request, read_until) or page
 
 
-def _first_unread_page(
-    tab: TabSession, request: HistoryRequest, read_until: int, unread_message: JsonObject
-) -> JsonObject | None:
+def _first_unread_page(tab: TabSession, request: HistoryRequest, read_until: int) -> JsonObject | None:
     """Return the first page after `read_until` with a message that counts as unread, or None if none is found."""
-    cursor = "index" if request.place.startswith("@") else "seq"
-    after = read_until if cursor == "index" else _last_read_seq(tab, request, read_until, unread_message["seq"])
+    bound = "after" if request.place.startswith("@") else "after_index"  # a direct chat is always paged by log index
     uncounted_users = {request.user, *request.ignored}
     for _number in range(SKIPPED_PAGES_MAX):
-        page = _read_page(tab, request, after=after)
+        page = _read_page(tab, request, {bound: read_until})
         if any(message["user"] not in uncounted_users for message in page["messages"]):
             return page | {"has_newer": page["more"]}
         if not page["more"]:
             break
-        after = page["messages"][-1][cursor]
+        read_until = page["messages"][-1]["index"]
     return None
 
 
-def _last_read_seq(tab: TabSession, request: HistoryRequest, read_until: int, unread_seq: int) -> int:
-    """A read position is a log index, but a channel is paged by `seq`. Both grow together, so bisect."""
-
-    def index_after(seq: int) -> int:
-        messages = _read_page(tab, request, after=seq, limit=1)["messages"]
-        return int(messages[0]["index"]) if messages else read_until  # the channel was deleted meanwhile
-
-    return bisect_right(range(unread_seq - 1), read_until, key=index_after)
-
-
-def _read_page(
-    tab: TabSession,
-    request: HistoryRequest,
-    *,
-    before: int | None = None,
-    after: int | None = None,
-    limit: int = PAGE_MESSAGES,
-) -> JsonObject:
+def _read_page(tab: TabSession, request: HistoryRequest, bounds: JsonObject) -> JsonObject:
     is_direct = request.place.startswith("@")
     conversation_fields = (
         {"user": request.user, "peer": request.place[1:]}
@@ -218,7 +197,7 @@ def _read_page(
         else {"channel": request.place, "created": request.created}
     )
     # `Client.history` does not say whether there is more, and a page of long messages is short.
-    page = tab.chat.background.ask("history", **conversation_fields, before=before, after=after, limit=limit)
+    page = tab.chat.background.ask("history", **conversation_fields, **bounds, limit=PAGE_MESSAGES)
     translated_rows = map(with_translated_note, page["messages"])
     rows = [read_history_row(row.get("dst", request.place), row, direct=is_direct) for row in translated_rows]
     identity: JsonObject = {key: page[key] for key in ("created", "removed", "renamed") if key in page}
