@@ -188,6 +188,7 @@ def _read_history(data: Data) -> History:
         limit=_bounded_number(data, "limit", HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX),
         created=_natural_number(data, "created", default=0) or 0,
         others=_other_channels(data.get("others") or []) if channel else (),
+        after_index=_natural_number(data, "after_index", default=None),
     )
 
 
