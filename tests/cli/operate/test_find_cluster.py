@@ -80,12 +80,12 @@ def test_broker_on_our_port_is_ours_only_if_it_listens_at_that_host(neighbour, c
         assert find_roles.runs_usual_role(5555) == is_ours
 
 
-def test_key_command_prints_the_code_of_a_stopped_server(monkeypatch, tmp_path, capsys):
+def test_key_command_prints_the_code_that_up_uses_and_not_a_stopped_servers(monkeypatch, tmp_path, capsys):
     monkeypatch.setattr("platformdirs.user_data_dir", lambda *_names, **_options: str(tmp_path / "data"))
     server_folder("s1").mkdir(parents=True)
-    code = own_key(server_folder("s1")).code
+    own_key(server_folder("s1"))
     assert main(["key"]) == 0
-    assert capsys.readouterr().out == f"{code}\n"
+    assert capsys.readouterr().out == own_key(tmp_path / "data").code + "\n"
 
 
 def test_admin_commands_list_a_server_that_is_cut_off_from_the_reference(context, capsys):
