@@ -90,7 +90,6 @@ class BerkeleyStep:
         if coordinator := self._find_coordinator():
             with contextlib.suppress(ClientError, AddressError):
                 self._replace_coordinator(*coordinator)
-            group.restart_exited()
 
     def _find_coordinator(self) -> tuple[int, str] | None:
         """Return the copy that the others ask for the time, and the address at which they do."""

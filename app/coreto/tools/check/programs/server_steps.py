@@ -65,12 +65,12 @@ class ServerSteps:
         yield CheckStep(group_steps.miss_a_write, {"S11"}, tries=1)
         yield CheckStep(self._restart_all, {"S10"})
         yield CheckStep(group_steps.share_files, {"S11"}, tries=1)
-        berkeley = BerkeleyStep(self._group, self._recorder, self._job.edition.numbers.sync_messages or 10)
-        # A clock that jumps may upset replication and timeouts, so those are tested before.
-        yield CheckStep(berkeley.run, {"S8"}, tries=1)
         yield CheckStep(lambda: self._first.send_invalid_requests("publish"), {"S1"})
-        # This comes last, because the server may keep the channel `servers` and the huge clock value.
+        # This comes late, because the server may keep the channel `servers` and the huge clock value.
         yield CheckStep(self._send_harmful_requests, {"S13"}, tries=1)
+        # This comes last, because it leaves the coordinator dead, and the other copies with a wrong time.
+        berkeley = BerkeleyStep(self._group, self._recorder, self._job.edition.numbers.sync_messages or 10)
+        yield CheckStep(berkeley.run, {"S8"}, tries=1)
 
     def _begin(self) -> None:
         """Start the copies and send the requests that later steps depend on."""
