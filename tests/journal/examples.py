@@ -117,3 +117,4 @@ def as_if_large(monkeypatch):
     monkeypatch.setattr(file, "IN_MEMORY_BYTES_MAX", 0)
     monkeypatch.setattr(file, "IN_MEMORY_EVENTS_MAX", 0)
     monkeypatch.setattr(file, "BLOCK_BYTES", 4000)
+    monkeypatch.setattr("coreto.journal.events_on_disk.NEAR_EVENTS_MAX", 300)

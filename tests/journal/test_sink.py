@@ -1,7 +1,7 @@
 """The ring that keeps the last events."""
 
-from coreto.journal.events import Applied, BrokerOpened, Received, Sent
-from coreto.journal.sink import RING_EVENTS_MAX, RING_TRAFFIC_MAX, EventRing, nowhere
+from coreto.journal.events import Applied, BrokerOpened, ClockCorrected, FaultChanged, Received, RoleChanged, Sent
+from coreto.journal.sink import EVENTS_OF_A_KIND_MAX, RING_TRAFFIC_MAX, EventRing, nowhere
 from coreto.journal.traffic_events import AppliedEntry, Item
 
 
@@ -23,11 +23,11 @@ def test_events_are_returned_in_chronological_order():
 
 def test_full_buffer_drops_the_oldest_events():
     ring = EventRing()
-    for start in range(RING_EVENTS_MAX + 3):
+    for start in range(EVENTS_OF_A_KIND_MAX + 3):
         ring.record(event(start))
     kept = ring.events()
-    assert len(kept) == RING_EVENTS_MAX
-    assert (kept[0], kept[-1]) == (event(3), event(RING_EVENTS_MAX + 2))
+    assert len(kept) == EVENTS_OF_A_KIND_MAX
+    assert (kept[0], kept[-1]) == (event(3), event(EVENTS_OF_A_KIND_MAX + 2))
 
 
 def test_many_messages_do_not_displace_other_events():
@@ -37,6 +37,24 @@ def test_many_messages_do_not_displace_other_events():
         ring.record(sent(number))
     assert ring.state_events() == [event(1)]
     assert len(ring.events()) > RING_TRAFFIC_MAX
+
+
+def test_no_amount_of_routine_events_displaces_the_latest_election_or_kill():
+    rare = [
+        FaultChanged(role="cluster", fault="kill", target="s3", time=0.1),
+        Sent(role="server", peer="s1", kind="prepare", time=0.2),
+        RoleChanged(role="server", name="s2", state="coordinator", epoch=2, reason="established", time=0.3),
+    ]
+    ring = EventRing(traffic_max=10, traffic_bytes=1)
+    for one in rare:
+        ring.record(one)
+    for time in range(1, 2 * EVENTS_OF_A_KIND_MAX):
+        ring.record(ClockCorrected(role="server", name="s1", epoch=2, round=time, seconds=0.0, how="slew", time=time))
+        ring.record(FaultChanged(role="cluster", fault="cut", source="s1", target="s2", time=time))
+        ring.record(RoleChanged(role="server", name="s1", state="candidate", epoch=3, reason="unopposed", time=time))
+        ring.record(sent(time))
+    assert ring.events()[:3] == rare
+    assert ring.state_events(1)[:2] == [rare[0], rare[2]]
 
 
 def test_stored_messages_are_returned_unchanged():

@@ -11,12 +11,14 @@ from coreto.journal.events import Received, Sent
 from coreto.journal.events_on_disk import (
     StoredEvents,
     between,
-    events_for_diagram,
+    events_near,
     in_time_order,
     state_events,
     time_span,
 )
 from coreto.journal.file import JournalError, open_journal, read_journal
+from coreto.views.picture import causal_order
+from coreto.views.picture.exports import with_vector_clocks
 from tests.journal.examples import JOURNAL, PICTURES, as_if_large
 
 
@@ -29,7 +31,7 @@ def test_disk_backed_journal_events_behave_like_a_list(monkeypatch):
         assert (list(other), len(other), other[-3:], other[5]) == (one, len(one), one[-3:], one[5])
         assert list(in_time_order(other)) == list(in_time_order(one))
         assert (state_events(other), time_span(other)) == (state_events(one), time_span(one))
-    assert len(events_for_diagram(stored, since, since)) < len(whole) / 4
+    assert len(events_near(stored, since, since)) < len(whole) / 4
 
 
 def test_slice_of_a_disk_backed_journal_outlives_the_original_object(monkeypatch):
@@ -45,6 +47,8 @@ def test_slice_of_a_disk_backed_journal_outlives_the_original_object(monkeypatch
     [
         "diagram", "diagram --around kill", "diagram --last 30", "diagram --last 9 --kinds election",
         "diagram --by-the-book", "plot --json", "plot --json --last 200", "export page", "export shiviz",
+        "export lines", "export lines --kinds election", "export lines --lanes s1,s2 --from +0.5",
+        "export lines --last 7", "diagram --from +0",
     ],
 )  # fmt: skip
 def test_commands_print_the_same_for_disk_backed_and_in_memory_journals(name, words, monkeypatch, capsys):
@@ -57,6 +61,19 @@ def test_commands_print_the_same_for_disk_backed_and_in_memory_journals(name, wo
     assert printed() == expected
 
 
+def test_export_of_a_disk_backed_journal_links_a_receipt_to_a_message_of_long_ago(monkeypatch, tmp_path):
+    as_if_large(monkeypatch)
+    monkeypatch.setattr(causal_order, "HOPS_KEPT", 100)
+    sent = [Sent(role="server", lane="a", peer="b", kind="x", message=f"m{n}", time=n) for n in range(999)]
+    late = Received(role="server", lane="b", peer="a", kind="x", message="m4", time=999)
+    path = tmp_path / "late.jsonl"
+    path.write_bytes(
+        JOURNAL.read_bytes().partition(b"\n")[0] + b"\n" + msgspec.json.Encoder().encode_lines([*sent, late])
+    )
+    *_others, last = with_vector_clocks(causal_order.causal_order(open_journal(path)[1]))
+    assert last == (late, {"a": 5, "b": 1})
+
+
 def test_very_late_message_is_not_reported_as_lost(monkeypatch, tmp_path):
     as_if_large(monkeypatch)
     sent = [Sent(role="server", lane="a", peer="b", kind="x", message=f"m{n}", time=n) for n in range(999)]
@@ -65,7 +82,7 @@ def test_very_late_message_is_not_reported_as_lost(monkeypatch, tmp_path):
     path.write_bytes(
         JOURNAL.read_bytes().partition(b"\n")[0] + b"\n" + msgspec.json.Encoder().encode_lines([*sent, late, last])
     )
-    found = events_for_diagram(open_journal(path)[1], 0, 0)
+    found = events_near(open_journal(path)[1], 0, 0)
     assert (found[0], found[-2:], len(found) < 200) == (sent[0], [late, last], True)
 
 

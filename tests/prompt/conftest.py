@@ -459,6 +459,9 @@ class FakeControl:
         self.asked.append(Events(count, traffic, index, since, until))
         return [event for event in self.happened if since <= event.time <= until]
 
+    def history(self):
+        return self.events()
+
     def _answer(self):
         if self.failure is not None:
             raise self.failure

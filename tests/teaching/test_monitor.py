@@ -17,7 +17,7 @@ from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS
 from coreto.faults.links import Heal, Inject, Partition
 from coreto.faults.roles import Kill, Restart, Skew
-from coreto.journal.entry_lookup import events_about_entry
+from coreto.journal.entry_lookup import events_about_entries
 from coreto.page.chat.message_path import message_path
 from coreto.views.monitor import SENTENCES, describe_violation
 from coreto.views.why import why_order
@@ -92,11 +92,11 @@ def test_write_at_the_port_of_a_follower_violates_no_rule_and_can_be_explained()
         direct = f"{follower['name']} acknowledges the entry directly to the client, without the broker"
         events = cluster.cluster.ring.events
         wait_until(
-            lambda: direct in [words for _event, words in why_order(events_about_entry(events(), index), index)[1]],
+            lambda: direct in [words for _event, words in why_order(events_about_entries(events(), [index]), index)[1]],
             direct,
         )
         assert "confirmed" in [
-            step["kind"] for step in message_path(events_about_entry(events(), index), index)["steps"]
+            step["kind"] for step in message_path(events_about_entries(events(), [index]), index)["steps"]
         ]
         assert cluster.violations == []
 

@@ -9,7 +9,7 @@ import shutil
 import sys
 import time
 from collections.abc import Iterable, Mapping
-from typing import TextIO
+from typing import Self, TextIO
 
 from coreto.cli.commands import ROLES
 from coreto.cli.statuses import FAILED
@@ -129,6 +129,14 @@ class CountingLine:
         self._painted_at = float("-inf")
         self._columns = 0
         """Number of columns to clear."""
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_exception: object) -> None:
+        """Clear the line, and show nothing from now on."""
+        self._is_terminal = False
+        self.clear()
 
     def show(self, text: str, *, at_once: bool = False) -> None:
         """Replace the sentence on the line.

@@ -1,4 +1,4 @@
-"""Finds the journal events for one entry of the replicated log.
+"""Finds the journal events for entries of the replicated log.
 
 Several message types can involve an entry. The coordinator sends it in an `append`. A candidate that has fetched it
 gets it in `entries`, and a server that repairs its log in `mend_give`. A follower confirms it with an `ack`, and a
@@ -7,28 +7,34 @@ server's `answers` give the broker the result.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Collection, Iterable
 
 from coreto.journal.election_events import RoleChanged
 from coreto.journal.event import Event
-from coreto.journal.traffic_events import CLIENTS, Applied, AppliedEntry, LogChanged, Message, Sent
+from coreto.journal.traffic_events import CLIENTS, Applied, AppliedEntry, Item, LogChanged, Message, Sent
 
 KINDS_WITH_ENTRIES = frozenset({"append", "entries", "mend_give"})
 """Kinds of messages that carry entries."""
 
 
-def events_about_entry(events: Iterable[Event], index: int) -> list[Event]:
-    """Return the events that concern the entry at `index`, and every change of coordinator. Of the events with the same
-    type, role, peer and kind, keep only the first: every later `ack` confirms the entry again, for example."""
-    first_events: dict[tuple[object, ...], Event] = {}
+def events_about_entries(events: Iterable[Event], indexes: Collection[int]) -> list[Event]:
+    """Return the events that concern the entries at `indexes`, and every change of coordinator. Of the events about one
+    entry with the same type, role, peer and kind, keep only the first: every later `ack` confirms it again, for
+    example."""
+    found: list[Event] = []
+    unseen_indexes: dict[tuple[object, ...], set[int]] = defaultdict(lambda: set(indexes))
     for event in events:
         if isinstance(event, RoleChanged):
             if event.state == "coordinator":
-                first_events[event.id, event.time] = event
-        elif _concerns(event, index):
+                found.append(event)
+        elif concerned := _concerned_indexes(event):
             peer_and_kind = (event.peer, event.kind) if isinstance(event, Message) else ()
-            first_events.setdefault((type(event), event.lane, *peer_and_kind), event)
-    return list(first_events.values())
+            unseen = unseen_indexes[type(event), event.lane, *peer_and_kind]
+            if new_indexes := [index for index in unseen if index in concerned]:
+                unseen.difference_update(new_indexes)
+                found.append(event)
+    return found
 
 
 def is_acknowledgement(event: Event) -> bool:
@@ -41,25 +47,31 @@ def is_acknowledgement(event: Event) -> bool:
 
 def requests_answered(event: Message, index: int) -> list[str]:
     """Return the request numbers of those writes in `event` that are stored in the log entry at `index`."""
-    # The broker gives reads negative numbers.
-    return [item.who for item in event.items if item.index == index and not item.who.startswith("-")]
+    return [item.who for item in event.items if item.index == index and _is_write(item)]
 
 
 def entry_at(event: Applied, index: int) -> AppliedEntry:
     return event.entries[index - event.first]
 
 
-def _concerns(event: Event, index: int) -> bool:
+def _concerned_indexes(event: Event) -> Collection[int]:
     if isinstance(event, Applied):
-        return event.first <= index < event.first + len(event.entries)
+        return range(event.first, event.first + len(event.entries))
     if isinstance(event, LogChanged):
-        return event.durable >= index
+        return range(1, event.durable + 1)
     if not isinstance(event, Message):
-        return False
+        return ()
     if event.kind in KINDS_WITH_ENTRIES:
-        return 0 < event.first <= index <= event.last
+        return range(event.first, event.last + 1) if event.first > 0 else ()
     if event.kind == "ack":  # acknowledges all entries up to `last`
-        return event.last >= index
+        return range(1, event.last + 1)
     if event.peer == CLIENTS:
-        return event.last == index
-    return event.kind == "answers" and bool(requests_answered(event, index))
+        return (event.last,) if event.last else ()
+    if event.kind == "answers":
+        return {item.index for item in event.items if _is_write(item)}
+    return ()
+
+
+def _is_write(item: Item) -> bool:
+    """The broker gives reads negative numbers."""
+    return not item.who.startswith("-")

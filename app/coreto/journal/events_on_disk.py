@@ -17,9 +17,9 @@ import tempfile
 import threading
 import weakref
 from bisect import bisect_right
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import copy
-from itertools import islice
+from itertools import accumulate, islice
 from operator import attrgetter
 from typing import NamedTuple, overload
 
@@ -30,6 +30,8 @@ LATE_RECEIPTS_MAX = 50_000
 """Maximum late receipts in memory."""
 NEIGHBOURS = 2
 """Blocks on each side of a period that may hold the other end of its messages."""
+NEAR_EVENTS_MAX = 80_000
+"""Up to this many events around a period are decoded once and kept in memory, instead of at each reading."""
 
 _time: Callable[[Event], float] = attrgetter("time")
 
@@ -50,13 +52,21 @@ class _Block(NamedTuple):
 class StoredEvents(Sequence[Event]):
     """Events in file order; may be read from any thread. Reading by index is slow."""
 
-    def __init__(self, decode_lines: Callable[[bytes], list[Event]]) -> None:
+    def __init__(self, decode_lines: Callable[[bytes, bool], list[Event]]) -> None:
+        """`decode_lines` gets some lines, and whether to unpack the routine messages in them or to skip them."""
         self._decode = decode_lines
+        self.on_progress: Callable[[float], None] = lambda _share: None
+        """Called whenever a block is read, with the share of the journal that lies before it."""
+        self._has_routine = True
+        self._read_offsets: frozenset[int] | None = None
+        """The blocks that a view from `near` reads in full; None for all."""
         self._file = tempfile.TemporaryFile(prefix="journal-")  # noqa: SIM115 -- closed with the last view of it
         self._lock = threading.Lock()
         # The views that `between` makes share the lock, so the file is closed when the last of them is gone.
         weakref.finalize(self._lock, self._file.close)
         self._blocks: list[_Block] = []
+        self.size = 0
+        """The bytes of the whole journal's lines."""
         self._since = -math.inf
         self._until = math.inf
         """`_since` and `_until` limit a view to a period; see `between`."""
@@ -73,10 +83,11 @@ class StoredEvents(Sequence[Event]):
         """Append some lines, which hold these events. Raise `OSError` if the disk is full."""
         if not events:
             return
-        offset = self._file.tell()
+        offset = self.size
         times = list(map(_time, events))
         self._file.write(lines)
         self._file.flush()
+        self.size += len(lines)
         ids_sent_earlier = self._ids_sent_in_block
         ids_sent = {event.message for event in events if type(event) is Sent}
         self._ids_sent_in_block = ids_sent
@@ -102,11 +113,6 @@ class StoredEvents(Sequence[Event]):
         self._blocks.append(
             _Block(offset, len(lines), len(events), min(times), max(times), events_in_memory, shared_subjects)
         )
-
-    @property
-    def size(self) -> int:
-        """The bytes of its lines."""
-        return sum(block.size for block in self._blocks)
 
     def __len__(self) -> int:
         return sum(block.event_count if self._covers(block) else len(self._read(block)) for block in self._blocks)
@@ -151,21 +157,20 @@ class StoredEvents(Sequence[Event]):
                 times += [event.time for event in self._read(block)]
         return times
 
-    def in_time_order(self) -> Iterator[Event]:
-        # For each block: the earliest time in all later blocks. Events up to that time can be yielded.
-        earliest_later_times = []
-        earliest = math.inf
-        for block in reversed(self._blocks):
-            earliest_later_times.append(earliest)
-            earliest = min(earliest, block.first)
-        earliest_later_times.reverse()
-        waiting: list[Event] = []
-        for block, earliest_later_time in zip(self._blocks, earliest_later_times, strict=True):
-            waiting += self._read(block)
-            waiting.sort(key=_time)
-            ready_count = bisect_right(waiting, earliest_later_time, key=_time)
-            yield from waiting[:ready_count]
-            del waiting[:ready_count]
+    def without_routine(self) -> StoredEvents:
+        """Return a view for iterating, which skips the packed heartbeats. It is several times faster to read."""
+        view = copy(self)
+        view._has_routine = False
+        return view
+
+    def blocks(self) -> Iterator[tuple[list[Event], float]]:
+        """Yield the events of each block, with the earliest time in all later blocks."""
+        earliest_times = accumulate((block.first for block in reversed(self._blocks)), min, initial=math.inf)
+        return zip(map(self._read, self._blocks), list(earliest_times)[-2::-1], strict=False)
+
+    def late_message_ids(self) -> frozenset[str]:
+        kept_events = (event for block in self._blocks for event in block.events_in_memory)
+        return frozenset(event.message for event in kept_events if isinstance(event, Received))
 
     def time_before(self, until: float, block_count: int) -> float:
         """Return a time that is about `block_count` blocks before `until`, or minus infinity if there are no more."""
@@ -212,19 +217,16 @@ class StoredEvents(Sequence[Event]):
                 by_subject = {snapshot_subject(event): event for event in snapshots} | by_subject
         return list(by_subject.values())
 
-    def around(self, since: float, until: float) -> list[Event]:
+    def near(self, since: float, until: float) -> Sequence[Event]:
         """Return all events of the blocks in and near a period. Of the other blocks, add the events that are in
-        memory."""
+        memory. The result is a list unless it is long."""
         blocks = self._blocks
         indexes = [index for index, block in enumerate(blocks) if block.last >= since and block.first <= until]
         nearby_indexes = {index + step for index in indexes for step in range(-NEIGHBOURS, NEIGHBOURS + 1)}
-        events: list[Event] = []
-        for index, block in enumerate(blocks):
-            if index in nearby_indexes:
-                events += self._read(block)
-            else:
-                events += self._within_period(self._known_without_reading(block))
-        return events
+        nearby_blocks = [block for index, block in enumerate(blocks) if index in nearby_indexes]
+        view = copy(self)
+        view._read_offsets = frozenset(block.offset for block in nearby_blocks)
+        return view if sum(block.event_count for block in nearby_blocks) > NEAR_EVENTS_MAX else list(iter(view))
 
     def _known_without_reading(self, block: _Block) -> list[Event]:
         """Return a block's events in memory, and those of its receipts that are the last of their lane."""
@@ -245,10 +247,13 @@ class StoredEvents(Sequence[Event]):
         return [event for event in events if self._since <= event.time <= self._until]
 
     def _read(self, block: _Block) -> list[Event]:
+        if self._read_offsets is not None and block.offset not in self._read_offsets:
+            return self._within_period(self._known_without_reading(block))
+        self.on_progress(block.offset / self.size)
         with self._lock:
             self._file.seek(block.offset)
             lines = self._file.read(block.size)
-        events = self._decode(lines)
+        events = self._decode(lines, self._has_routine)
         return events if self._covers(block) else self._within_period(events)
 
 
@@ -272,11 +277,27 @@ def time_span(events: Sequence[Event]) -> tuple[float, float]:
     return min(times, default=0.0), max(times, default=0.0)
 
 
+def blocks_of(events: Sequence[Event]) -> Iterable[tuple[Sequence[Event], float]]:
+    """Return the events in blocks that fit in memory, each with the earliest time in all later blocks."""
+    return events.blocks() if isinstance(events, StoredEvents) else [(events, math.inf)]
+
+
+def late_message_ids(events: Sequence[Event]) -> frozenset[str]:
+    """Return the ids of the messages that arrive more than a block after they were sent."""
+    return events.late_message_ids() if isinstance(events, StoredEvents) else frozenset()
+
+
 def in_time_order(events: Sequence[Event]) -> Iterator[Event]:
-    return events.in_time_order() if isinstance(events, StoredEvents) else iter(sorted(events, key=_time))
+    waiting: list[Event] = []
+    for block, earliest_later_time in blocks_of(events):
+        waiting += block
+        waiting.sort(key=_time)
+        ready_count = bisect_right(waiting, earliest_later_time, key=_time)
+        yield from waiting[:ready_count]
+        del waiting[:ready_count]
 
 
-def events_for_diagram(events: Sequence[Event], since: float, until: float) -> Sequence[Event]:
+def events_near(events: Sequence[Event], since: float, until: float) -> Sequence[Event]:
     """Return at least what a diagram of a period needs: its messages with their arrivals, all state events, and the
     last message that each lane received."""
-    return events.around(since, until) if isinstance(events, StoredEvents) else events
+    return events.near(since, until) if isinstance(events, StoredEvents) else events

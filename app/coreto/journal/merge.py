@@ -8,17 +8,33 @@ The estimate is the midpoint of the two bounds, as in Cristian's algorithm and i
 
 from __future__ import annotations
 
+import heapq
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from statistics import median
+from typing import NamedTuple
+from zlib import crc32
 
 import msgspec
 
 from coreto.journal.event import Event, incarnation_of
-from coreto.journal.traffic_events import Message, Received, Sent
+from coreto.journal.events_on_disk import in_time_order
+from coreto.journal.file import store_events
+from coreto.journal.traffic_events import Message, Sent
+
+SAMPLES_MAX = 100_000
+"""About this many events are compared; the others add memory, but hardly any precision."""
 
 _ClockOffsets = dict[tuple[int, int], float]
 """For each pair of journals: how far the second clock is ahead of the first one, in seconds."""
+
+
+class _Times(NamedTuple):
+    """Times in one journal: by the id of an event, and by the id of a message."""
+
+    by_event: dict[str, float]
+    sent: dict[str, float]
+    received: dict[str, float]
 
 
 def merge(journals: Sequence[Sequence[Event]]) -> Sequence[Event]:
@@ -35,13 +51,13 @@ def merge(journals: Sequence[Sequence[Event]]) -> Sequence[Event]:
         incarnation: max(range(len(journals)), key=lambda number: event_counts[number][incarnation])
         for incarnation in set().union(*event_counts)
     }
-    shifted_events = (
-        msgspec.structs.replace(event, time=event.time - offsets.get(number, 0.0))
-        for number, events in enumerate(journals)
-        for event in events
-        if not event.id or fullest_journal[incarnation_of(event)] == number
-    )
-    return sorted(shifted_events, key=lambda event: event.time)
+
+    def shifted_events(number: int) -> Iterator[Event]:
+        for event in in_time_order(journals[number]):
+            if not event.id or fullest_journal[incarnation_of(event)] == number:
+                yield msgspec.structs.replace(event, time=event.time - offsets.get(number, 0.0))
+
+    return store_events(heapq.merge(*map(shifted_events, range(len(journals))), key=lambda event: event.time))
 
 
 def _ahead_of_first(journals: Sequence[Sequence[Event]]) -> dict[int, float]:
@@ -62,9 +78,11 @@ def _ahead_of_first(journals: Sequence[Sequence[Event]]) -> dict[int, float]:
 
 def _pairwise_offsets(journals: Sequence[Sequence[Event]]) -> _ClockOffsets:
     """Estimate the offset of each pair of journals: from their common events, or else from their messages."""
-    times = [{event.id: event.time for event in events if event.id} for events in journals]
-    sent = [_times_of(events, Sent) for events in journals]
-    received = [_times_of(events, Received) for events in journals]
+    one_in = 1 + sum(map(len, journals)) // SAMPLES_MAX
+    samples = [_sample(events, one_in) for events in journals]
+    times = [sample.by_event for sample in samples]
+    sent = [sample.sent for sample in samples]
+    received = [sample.received for sample in samples]
     offsets: _ClockOffsets = {}
     for first in range(len(journals)):
         for second in range(first + 1, len(journals)):
@@ -84,11 +102,14 @@ def _pairwise_offsets(journals: Sequence[Sequence[Event]]) -> _ClockOffsets:
     return offsets
 
 
-def _times_of(events: Sequence[Event], kind: type[Message]) -> dict[str, float]:
-    times: dict[str, float] = {}
+def _sample(events: Sequence[Event], one_in: int) -> _Times:
+    """Return the times of one in so many events and messages. The id decides which, so that all journals agree."""
+    times = _Times({}, {}, {})
     for event in events:
-        if isinstance(event, kind) and event.message:
-            times.setdefault(event.message, event.time)
+        if event.id and crc32(event.id.encode()) % one_in == 0:
+            times.by_event[event.id] = event.time
+        if isinstance(event, Message) and event.message and crc32(event.message.encode()) % one_in == 0:
+            (times.sent if isinstance(event, Sent) else times.received).setdefault(event.message, event.time)
     return times
 
 

@@ -3,16 +3,22 @@ memory for commands such as `/why`."""
 
 from __future__ import annotations
 
+import itertools
 import threading
 from collections import deque
 from collections.abc import Callable
 
 from coreto.journal.event import Event
+from coreto.journal.events import ClockCorrected, FaultChanged, RoleChanged, RoleEnded
 from coreto.journal.message_buffer import MessageBuffer
-from coreto.journal.traffic_events import Traffic
+from coreto.journal.traffic_events import Message, Traffic
 
-RING_EVENTS_MAX = 10_000
-"""Maximum state events in memory."""
+EVENTS_OF_A_KIND_MAX = 2_000
+"""Maximum events of one kind in `EventsByKind`."""
+ELECTION_MESSAGES = frozenset({"prepare", "promise", "refuse", "announcement", "handover_ask", "handover_now"})
+_RARE_MESSAGES = ELECTION_MESSAGES | {"call", "call_answer"}
+"""Kinds of messages that are kept like state events, so that an election can be drawn hours later."""
+_VARIETIES = _RARE_MESSAGES | {"coordinator", "kill", "skew", "drift", "step", "crashed"}
 RING_TRAFFIC_MAX = 20_000
 """Maximum messages in memory. They have their own limit, so that they do not displace the state events."""
 RING_TRAFFIC_BYTES = 4 * 1024 * 1024
@@ -26,33 +32,68 @@ def nowhere(_event: Event) -> None:
     """Drop an event."""
 
 
+class EventsByKind:
+    """Keeps the latest events of each kind, so that no amount of clock rounds displaces the latest election or kill.
+
+    It needs no lock, because appending to a deque and copying a deque or a dict are atomic.
+    """
+
+    def __init__(self) -> None:
+        self._by_kind: dict[tuple[type[Event], str], deque[tuple[float, int, Event]]] = {}
+        self._numbers = itertools.count()
+        """Keeps events with the same time in the order of their arrival."""
+
+    def add(self, event: Event) -> None:
+        kept = self._by_kind.setdefault((type(event), _variety(event)), deque(maxlen=EVENTS_OF_A_KIND_MAX))
+        kept.append((event.time, next(self._numbers), event))
+
+    def latest(self, count: int = EVENTS_OF_A_KIND_MAX) -> list[Event]:
+        """Return up to `count` events of each kind, ordered by time."""
+        numbered = (item for kept in list(self._by_kind.values()) for item in list(kept)[-count:])
+        return [event for _time, _number, event in sorted(numbered)]
+
+
+def _variety(event: Event) -> str:
+    """Return what tells a rare event from frequent ones of its type, such as a win from many failed candidacies."""
+    match event:
+        case RoleChanged(state=variety) | FaultChanged(fault=variety) | ClockCorrected(how=variety):
+            pass
+        case RoleEnded(reason=variety) | Message(kind=variety):
+            pass
+        case _:
+            return ""
+    return variety if variety in _VARIETIES else ""  # another machine may report any word, and memory is limited
+
+
 class EventRing:
     """Keeps the latest events."""
 
     def __init__(self, traffic_max: int = RING_TRAFFIC_MAX, traffic_bytes: int = RING_TRAFFIC_BYTES) -> None:
-        self._state_events: deque[Event] = deque(maxlen=RING_EVENTS_MAX)
+        self._state_events = EventsByKind()
+        self._rare_messages = EventsByKind()
         self._traffic = MessageBuffer(traffic_max, traffic_bytes)
         self._lock = threading.Lock()
-        """Guards `_traffic`. `_state_events` needs no lock, because appending to a deque and copying it are atomic."""
+        """Guards `_traffic`."""
 
     def record(self, event: Event) -> None:
-        """Add an event. State events and all other events have separate limits. If a limit is exceeded, drop the oldest
-        events of that group."""
-        if isinstance(event, Traffic):
+        """Add an event. If its group is full, drop the oldest events of that group."""
+        if not isinstance(event, Traffic):
+            self._state_events.add(event)
+        elif isinstance(event, Message) and event.kind in _RARE_MESSAGES:
+            self._rare_messages.add(event)
+        else:
             with self._lock:
                 self._traffic.append(event)
-        else:
-            self._state_events.append(event)
 
-    def state_events(self) -> list[Event]:
-        """Return all events that are not about messages or applied log entries, ordered by time."""
-        return sorted(self._state_events, key=_time)
+    def state_events(self, count_of_each_kind: int = EVENTS_OF_A_KIND_MAX) -> list[Event]:
+        """Return the events that are not about messages or applied log entries, ordered by time."""
+        return self._state_events.latest(count_of_each_kind)
 
     def events(self) -> list[Event]:
         """Return all events, ordered by time."""
         with self._lock:
             traffic = self._traffic.messages()
-        return sorted([*list(self._state_events), *traffic], key=_time)
+        return sorted([*self._state_events.latest(), *self._rare_messages.latest(), *traffic], key=_time)
 
 
 def _time(event: Event) -> float:

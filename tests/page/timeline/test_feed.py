@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from coreto.core.health.state import ClusterState
 from coreto.journal.election_events import RoleChanged
-from coreto.journal.events import Found, Inferred, RoleEnded
+from coreto.journal.events import ClockCorrected, Found, Inferred, RoleEnded
 from coreto.page.timeline.feed import BEHIND_MAX, BLOCK_FRAMES, RECENT_FRAMES, Feed
 from coreto.page.timeline.frames import Frame, MessageFlow, Sample, with_description
 from coreto.page.timeline.measurement import measurement_of
@@ -73,6 +73,7 @@ def test_older_frames_are_compressed():
 def test_new_browser_gets_each_roles_last_event_from_the_discarded_history(monkeypatch):
     """Later events would make the past in the web interface false."""
     monkeypatch.setattr("coreto.page.timeline.feed.BLOCKS_MAX", 2)
+    monkeypatch.setattr("coreto.page.timeline.feed.NOTABLE_FRAMES_MAX", 0)
     feed, decisions = Feed(), {1: 1, 2: 2, 150: 3}
     for number in range(1, RECENT_FRAMES + 2 * BLOCK_FRAMES + 1):
         feed.add(frame(number, *([decided(decisions[number])] if number in decisions else [])))
@@ -83,8 +84,19 @@ def test_new_browser_gets_each_roles_last_event_from_the_discarded_history(monke
     assert min(numbers(feed.read())) == 150
 
 
+def test_new_browser_gets_the_frame_of_an_election_after_any_number_of_clock_rounds(monkeypatch):
+    monkeypatch.setattr("coreto.page.timeline.feed.BLOCKS_MAX", 1)
+    monkeypatch.setattr("coreto.page.timeline.feed.NOTABLE_FRAMES_MAX", 1)
+    corrected = with_description(ClockCorrected(role="server", name="s1", epoch=1, round=1, seconds=0.0, how="slew"))
+    feed = Feed()
+    for number in range(1, RECENT_FRAMES + 4 * BLOCK_FRAMES + 1):
+        feed.add(frame(number, decided(2) if number == 5 else corrected))
+    assert sorted(numbers(feed.read()))[:2] == [5, 3 * BLOCK_FRAMES + 1]
+
+
 def test_new_browser_gets_every_traffic_analysis_finding_that_is_still_valid(monkeypatch):
     monkeypatch.setattr("coreto.page.timeline.feed.BLOCKS_MAX", 1)
+    monkeypatch.setattr("coreto.page.timeline.feed.NOTABLE_FRAMES_MAX", 0)
     tap = {"role": "tap", "lane": "tap"}
     findings = [Found(**tap, finding="unresolved", key=key, fields={"host": key, "wanted": "x"}) for key in "abc"]
     guesses = [Inferred(**tap, what="clock", value="relogio"), Inferred(**tap, what="time", value="hora")]

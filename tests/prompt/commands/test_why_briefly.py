@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from coreto.journal.entry_lookup import events_about_entry
+from coreto.journal.entry_lookup import events_about_entries
 from coreto.journal.events import (
     Applied,
     ClockSet,
@@ -49,7 +49,7 @@ def test_every_why_explanation_for_a_five_server_run_fits_on_one_screen(seed):
     run_seed(seed, 5, sink=journal.append)
     events = without_traffic(journal)
     ends = [place + 1 for place, event in enumerate(events) if isinstance(event, RoleChanged)][:30]
-    entry_events = events_about_entry(journal, 5)
+    entry_events = events_about_entries(journal, [5])
     assert ends
     for language in LANGUAGES:
         with speaking(language):

@@ -7,8 +7,9 @@ import pytest
 
 from coreto.journal.file import Header, read_journal
 from coreto.journal.traffic_events import Received
-from coreto.views.picture.causal_order import make_history, subset
-from coreto.views.picture.draw import write_lines, write_shiviz
+from coreto.views.event_descriptions import describe_event
+from coreto.views.picture.causal_order import History, causal_order
+from coreto.views.picture.exports import json_lines, shiviz_log
 from tests.support.journals import real
 
 HEADER = Header(journal="coreto", version=1, program="0.1.0", command="up", started=1.0)
@@ -18,8 +19,11 @@ EVENTS = 200
 @pytest.fixture(scope="module")
 def history():
     """Two hundred events of a real run."""
-    whole = make_history(real("kill-5.jsonl")[-EVENTS:])
-    return subset(whole, range(len(whole.events)))
+    return History.of(causal_order(real("kill-5.jsonl")[-EVENTS:]))
+
+
+def write_shiviz(history):
+    return "".join(shiviz_log(causal_order(history.events)))
 
 
 def parsed(log):
@@ -63,13 +67,18 @@ def test_vector_clock_at_the_receiver_includes_that_of_the_sender(history):
 
 
 def test_vector_clock_counts_only_its_own_lane_if_no_message_was_received(history):
-    cut = subset(history, [n for n, event in enumerate(history.events) if not isinstance(event, Received)])
+    cut = History(tuple(event for event in history.events if not isinstance(event, Received)), {})
     assert all(len(clock) == 1 for _host, clock, _event in parsed(write_shiviz(cut)))
+
+
+def test_shiviz_log_describes_each_event_in_full(history):
+    """Descriptions of messages are cached by some of their fields."""
+    assert [text for _host, _clock, text in parsed(write_shiviz(history))] == list(map(describe_event, history.events))
 
 
 def test_exported_json_lines_can_be_read_as_a_journal(history, tmp_path):
     path = tmp_path / "part.jsonl"
-    path.write_text(write_lines(history, HEADER), "utf-8")
+    path.write_text("".join(json_lines(causal_order(history.events), HEADER)), "utf-8")
     header, events = read_journal(path)
     assert header == HEADER
     assert tuple(events) == history.events

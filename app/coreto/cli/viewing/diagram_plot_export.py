@@ -14,12 +14,13 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.cli.printing import columns, say, show
+from coreto.cli.printing import CountingLine, columns, say, show
 from coreto.cli.statuses import DONE, USAGE, CommandError, refuse_flags
 from coreto.cli.tools.tap import journal_of
+from coreto.cli.viewing.journal_input import read_as_far_as_possible
 from coreto.journal.event import Event
 from coreto.journal.events_on_disk import between
-from coreto.journal.file import Header, JournalError, open_as_utf8, open_journal
+from coreto.journal.file import Header
 from coreto.journal.merge import merge
 from coreto.journal.new_file import picture_path, write_new, write_new_parts
 from coreto.journal.tapped_events import is_tapped
@@ -33,20 +34,22 @@ from coreto.texts import _
 from coreto.texts.quantities import UnreadableError, read_jump
 from coreto.tools.capture.files import is_capture
 from coreto.views.picture.coordinates import place_diagram
-from coreto.views.picture.draw import plot_svg, write_shiviz
-from coreto.views.picture.draw import write_lines as write_journal
+from coreto.views.picture.draw import plot_svg
 from coreto.views.picture.event_selection import (
+    ALL_KINDS,
     CATEGORIES,
     EVENTS_MAX,
     DiagramFilter,
     NothingToShowError,
     Window,
     default_window,
+    exported_steps,
     select_events,
     whole_window,
     window_around,
     window_of_last_events,
 )
+from coreto.views.picture.exports import json_lines, shiviz_log
 from coreto.views.picture.layout import lay_out
 from coreto.views.picture.model import Picture
 from coreto.views.picture.panels import PANELS, PANELS_DEFAULT
@@ -61,12 +64,13 @@ PAGE_REFUSES = ("around", "last", "lanes", "kinds", "entry", "channel")
 def run_pictures(options: argparse.Namespace) -> int:
     _refuse_flags_without_effect(options)
     try:
-        header, events = _read_all([Path(file) for file in options.files], options)
-        if options.command == "diagram":
-            return _diagram(events, options)
-        if options.command == "plot":
-            return _plot(events, options)
-        return _export(header, events, options)
+        with CountingLine(sys.stderr) as progress_line:
+            header, events = _read_all([Path(file) for file in options.files], options, progress_line)
+            if options.command == "diagram":
+                return _diagram(events, options, progress_line)
+            if options.command == "plot":
+                return _plot(events, options, progress_line)
+            return _export(header, events, options, progress_line)
     except (MomentError, UnreadableError) as error:
         raise CommandError(str(error), USAGE) from None
     except OSError as error:
@@ -94,33 +98,27 @@ def _refuse_flags_without_effect(options: argparse.Namespace) -> None:
         raise CommandError(_("Only a picture has a title: add --svg FILE, or remove --title."), USAGE)
 
 
-def _read_all(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
+def _read_all(
+    paths: Sequence[Path], options: argparse.Namespace, progress_line: CountingLine
+) -> tuple[Header, Sequence[Event]]:
     captures = [path for path in paths if is_capture(path)]
-    headers_and_events = [_read(path) for path in paths if path not in captures]
+    headers_and_events = [_read(path, progress_line) for path in paths if path not in captures]
     if captures:
         headers_and_events.append(journal_of(captures, options))
     headers, journals = zip(*headers_and_events, strict=True)
     return headers[0], merge(journals)
 
 
-def _read(path: Path) -> tuple[Header, Sequence[Event]]:
-    """Read one journal. If it is damaged at some line, warn, and return the events before that line."""
-    try:
-        header, events = open_journal(path)
-    except JournalError as error:
-        if not error.events:
-            raise
-        say(_("{reason} All events before that line are shown.", reason=error))
-        with open_as_utf8(path) as file:
-            header = msgspec.json.decode(file.readline(), type=Header)
-        events = error.events
+def _read(path: Path, progress_line: CountingLine) -> tuple[Header, Sequence[Event]]:
+    header, events = read_as_far_as_possible(path, progress_line)
     if not events:
         raise CommandError(_("The journal {file} has no events yet.", file=path), USAGE)
     return header, events
 
 
-def _diagram(events: Sequence[Event], options: argparse.Namespace) -> int:
+def _diagram(events: Sequence[Event], options: argparse.Namespace, progress_line: CountingLine) -> int:
     selection = select_events(events, _filters(events, options, default_window(events)))
+    progress_line.clear()
     picture = lay_out(selection, options.title or _("What happened, message by message"))
     if options.svg:
         return _write(write_svg(place_diagram(picture)), picture_path(options.svg, say))
@@ -133,15 +131,18 @@ def _data(picture: Picture) -> dict[str, object]:
     return dict(msgspec.to_builtins(picture))
 
 
-def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
+def _plot(events: Sequence[Event], options: argparse.Namespace, progress_line: CountingLine) -> int:
     panels = options.only or PANELS_DEFAULT
     _require_among(panels, PANELS)
     window = _window(events, options, whole_window(events))
     shown_events = between(events, window.since, window.until)
     shown_events = shown_events[-window.last :] if window.last else shown_events
     if options.svg:
-        return _write(plot_svg(shown_events, panels, options.title or ""), picture_path(options.svg, say))
+        document = plot_svg(shown_events, panels, options.title or "")
+        progress_line.clear()
+        return _write(document, picture_path(options.svg, say))
     series = series_of(shown_events, panels)
+    progress_line.clear()
     if options.json:
         write_lines(sys.stdout, [msgspec.json.encode(series).decode()])
     elif series.panels:
@@ -156,23 +157,22 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
     return DONE
 
 
-def _export(header: Header, events: Sequence[Event], options: argparse.Namespace) -> int:
+def _export(header: Header, events: Sequence[Event], options: argparse.Namespace, progress_line: CountingLine) -> int:
     if options.format == "page":
         window = _window(events, options, whole_window(events))
         shown_events = between(events, -math.inf, window.until)
+        progress_line.clear()
         warn_if_truncated(shown_events, say)
-        return _write_parts(page_parts(shown_events, Path(options.files[0]).stem), Path(options.output or "-"))
-    filters = _filters(events, options, whole_window(events), max_events=len(events))
+        return _write_parts(
+            page_parts(shown_events, Path(options.files[0]).stem), Path(options.output or "-"), progress_line
+        )
+    filters = _filters(events, options, whole_window(events), max_events=sys.maxsize)
     # A diagram leaves out heartbeats by default, but an export has every category.
     if not filters.kinds and not filters.entry and not filters.channel:
-        filters = msgspec.structs.replace(filters, kinds=(*CATEGORIES,))
-    history = select_events(events, filters).history
-    text = write_shiviz(history) if options.format == "shiviz" else write_journal(history, header)
-    return _write_output(text, options)
-
-
-def _write_output(text: str, options: argparse.Namespace) -> int:
-    return _write(text, Path(options.output or "-"))
+        filters = msgspec.structs.replace(filters, kinds=ALL_KINDS)
+    steps = exported_steps(events, filters)
+    parts = shiviz_log(steps) if options.format == "shiviz" else json_lines(steps, header)
+    return _write_parts(parts, Path(options.output or "-"), progress_line)
 
 
 def _filters(
@@ -229,13 +229,19 @@ def _parse_time(text: str, journal_start: float) -> float:
     return journal_start + read_jump(text) if text.startswith("+") else read_moment(text)
 
 
-def _write_parts(parts: Iterable[str], path: Path) -> int:
-    if str(path) == "-":
-        for part in parts:
-            write_lines(sys.stdout, part.splitlines())
-    else:
-        write_new_parts(path, parts, say, private=False)
-        say(_("Saved in {file}.", file=path))
+def _write_parts(parts: Iterable[str], path: Path, progress_line: CountingLine) -> int:
+    def notify(text: str) -> None:
+        progress_line.clear()
+        say(text)
+
+    if str(path) != "-":
+        write_new_parts(path, parts, notify, private=False)
+        notify(_("Saved in {file}.", file=path))
+        return DONE
+    for part in parts:
+        if sys.stdout.isatty():
+            progress_line.clear()
+        write_lines(sys.stdout, part.splitlines())
     return DONE
 
 

@@ -93,16 +93,12 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
 
 def _read(path: Path, options: argparse.Namespace) -> Sequence[Event]:
     """Return the events of a journal or a capture. Raise `JournalError` only if none can be shown; otherwise warn."""
-    from coreto.cli.printing import say
+    from coreto.cli.printing import CountingLine
     from coreto.cli.tools.tap import journal_of
-    from coreto.journal.file import JournalError, open_journal
+    from coreto.cli.viewing.journal_input import read_as_far_as_possible
     from coreto.tools.capture.files import is_capture
 
-    try:
-        _header, events = journal_of([path], options) if is_capture(path) else open_journal(path)
-        return events
-    except JournalError as error:
-        if not error.events:
-            raise
-        say(_("{reason} All events before that line are shown.", reason=error))
-        return error.events
+    if is_capture(path):
+        return journal_of([path], options)[1]
+    with CountingLine(sys.stderr) as progress_line:
+        return read_as_far_as_possible(path, progress_line)[1]

@@ -35,6 +35,8 @@ class Events(ControlRequest, frozen=True, tag="events"):
     since: float = 0.0
     until: float = math.inf
     """Only events from `since` to `until`, inclusive, in Unix seconds."""
+    of_each_kind: bool = False
+    """Whether to return the latest `count` state events of each kind instead, however old they are."""
 
 
 class ShowPage(ControlRequest, frozen=True, tag="page"):
@@ -85,6 +87,8 @@ class NetworkAccess(msgspec.Struct, frozen=True):
     """Once another machine has replaced this one: the addresses of its roles (see `ServerList.roles`)."""
 
 
+HISTORY_EVENTS_MAX = 200
+"""Maximum events of each kind in a reply to `Events.of_each_kind`."""
 EVENTS_PER_REPLY_MAX = 2_000
 
 AnyRequest = Info | InForce | Events | ShowPage | OpenToNetwork | Bots | Inject | Heal | AnyRoleFault

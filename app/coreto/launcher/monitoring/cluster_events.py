@@ -10,11 +10,11 @@ import threading
 import time
 from collections.abc import Callable
 
-from coreto.journal.entry_lookup import events_about_entry
+from coreto.journal.entry_lookup import events_about_entries
 from coreto.journal.events import BrokerOpened, ClusterRefused, Event, FilesScarce, StreamTrouble, VoterMissing
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import EventRing, Sink
-from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events
+from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, HISTORY_EVENTS_MAX, Events
 from coreto.launcher.jetstream.stream_troubles import StreamTroubles
 from coreto.launcher.monitoring.notices import first_machine_notice
 from coreto.net.open_file_limit import files_max
@@ -68,9 +68,11 @@ class ClusterEvents:
 
     def select(self, request: Events) -> list[Event]:
         """Return the latest events that match a request, oldest first."""
+        if request.of_each_kind:
+            return self._ring.state_events(max(1, min(request.count, HISTORY_EVENTS_MAX)))
         events = self._ring.events() if request.traffic or request.index else self._ring.state_events()
         events = [event for event in events if request.since <= event.time <= request.until]
         if request.index:
-            events = events_about_entry(events, request.index)
+            events = events_about_entries(events, [request.index])
         count = max(1, min(request.count, EVENTS_PER_REPLY_MAX))
         return events[-count:]

@@ -4,8 +4,9 @@ Events wait in a queue, and the web server regularly creates a frame from them (
 frames, the queue keeps no messages. A frame that changes no state is a *summary*: it has neither a state event nor a
 check with a new result. A slow browser gets the newest frames, plus the older ones that are not summaries.
 
-A new browser needs the state before its first frame, but the events that caused it have been dropped. So for each role
-and each fault, the latest dropped state event of each kind is kept (`standing`), and sent first.
+Old frames are dropped, those that show an election or a fault last. A new browser needs the state before its first
+frame. So for each role and each fault, the latest dropped state event of each kind is kept (`standing`), and sent
+first.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ import msgspec
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event
+from coreto.journal.sink import EventsByKind
 from coreto.page.hosting.process_pipes import EventQueue
 from coreto.page.timeline.described_events import DescribedEvent
 from coreto.page.timeline.frames import Frame, FrameBuilder
@@ -39,11 +41,12 @@ SEND_BYTES = 32 * 1024
 """Stored frames are sent in blocks of about this many bytes."""
 BEHIND_MAX = 20
 """A browser that has fallen behind gets no summaries that are older than this many frames."""
-STATE_EVENTS_KEPT = 10_000
-"""Maximum earlier state events that can still be drawn."""
+NOTABLE_FRAMES_MAX = 1_000
+"""Maximum frames that outlive their block, because they show more than clock rounds."""
 STANDING_MAX = 1_000
 """Maximum state events in `standing`."""
 
+_CLOCK_TAGS = (ev.ClockRound.__struct_config__.tag, ev.ClockCorrected.__struct_config__.tag)
 _encoder = msgspec.json.Encoder()
 
 
@@ -93,7 +96,9 @@ class Feed:
         self._blocks: deque[CompressedBlock] = deque(maxlen=BLOCKS_MAX)
         self._recent_frames: deque[EncodedFrame] = deque()
         """The frames after those in `_blocks`."""
-        self._past_state_events: deque[Event] = deque(maxlen=STATE_EVENTS_KEPT)
+        self._notable_frames: deque[EncodedFrame] = deque()
+        """The frames before those in `_blocks` that show an election, a fault or the like."""
+        self._past_state_events = EventsByKind()
         self._archive = MessageArchive()
         self._standing: dict[tuple[str, ...], DescribedEvent] = {}
         self._readers = 0
@@ -127,7 +132,8 @@ class Feed:
         check = self._checks.pop() if self._checks else None
         measured = check.measurement if check and check.position in (None, self.position) else None
         if state_events or traffic or measured:
-            self._past_state_events.extend(state_events)
+            for event in state_events:
+                self._past_state_events.add(event)
             self._archive.add(traffic)
             frame = self._frame_builder.frame(heapq.merge(state_events, traffic, key=_time_of), self._now())
             self.add(msgspec.structs.replace(frame, measured=measured) if measured else frame)
@@ -143,9 +149,7 @@ class Feed:
     def events(self, since: float, until: float) -> Sequence[Event]:
         """Return the messages between two times, and the latest state events, all ordered by time. May be called from
         any thread."""
-        return list(
-            heapq.merge(sorted(self._past_state_events, key=_time_of), self._archive.read(since, until), key=_time_of)
-        )
+        return list(heapq.merge(self._past_state_events.latest(), self._archive.read(since, until), key=_time_of))
 
     def keep_in(self, folder: Path) -> None:
         """Keep messages in a folder, so that earlier events can still be drawn (see `MessageArchive`)."""
@@ -204,7 +208,9 @@ class Feed:
         count = min(len(self._recent_frames), self._recent_frames[-1].number - last_sent) if self._recent_frames else 0
         recent_frames = [self._recent_frames[index] for index in range(-count, 0)]
         # The blocks matter only if the browser lacks all recent frames.
-        blocks = tuple(self._blocks) if count == len(self._recent_frames) else ()
+        lacks_all = count == len(self._recent_frames)
+        blocks = tuple(self._blocks) if lacks_all else ()
+        yield from [frame for frame in (self._notable_frames if lacks_all else ()) if frame.number > last_sent]
         for block in blocks:
             if block.last > last_sent:
                 frames = _decompress(block.with_state_events) + (_decompress(block.summaries) if needs_all else [])
@@ -216,7 +222,10 @@ class Feed:
 
     def _drop(self, block: CompressedBlock) -> None:
         for encoded_frame in _decompress(block.with_state_events):
-            for described_event in _decode_state_events(encoded_frame.line).told:
+            if any(one.event["event"] not in _CLOCK_TAGS for one in _decode_state_events(encoded_frame.line).told):
+                self._notable_frames.append(encoded_frame)
+        while len(self._notable_frames) > NOTABLE_FRAMES_MAX:
+            for described_event in _decode_state_events(self._notable_frames.popleft().line).told:
                 self._keep_standing(described_event)
 
     def _keep_standing(self, described_event: DescribedEvent) -> None:

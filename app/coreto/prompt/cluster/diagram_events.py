@@ -6,8 +6,11 @@ active, when the span began.
 
 from __future__ import annotations
 
+import msgspec
+
 from coreto.journal.event import Event
 from coreto.journal.events import RoleChanged
+from coreto.journal.traffic_events import Message
 from coreto.launcher.admin.control_client import JournalClient
 from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX
 from coreto.prompt.errors import ChatError
@@ -32,13 +35,16 @@ def events_around(journal: JournalClient, subject: str) -> tuple[list[Event], Wi
 
     Raise `ChatError` if the journal has no such election, kill or crash.
     """
-    state_events = journal.events()
+    state_events = journal.history()
     try:
         window = window_around(state_events, subject)
     except NothingToShowError as error:
         raise ChatError(str(error)) from None
     earlier_events = [event for event in state_events if event.time < window.since]
     window_events = _events_between(journal, window.since, window.until + MARGIN_AFTER)
+    if not any(isinstance(event, Message) for event in window_events):
+        caption = _("{subject}; the journal does not have its messages", subject=window.caption)
+        window = msgspec.structs.replace(window, caption=caption)
     return [*earlier_events, *window_events], window
 
 
@@ -49,7 +55,7 @@ def events_of_entry(journal: JournalClient, entry: int) -> tuple[list[Event], Wi
     """
     event_times = [event.time for event in journal.events(index=entry) if not isinstance(event, RoleChanged)]
     if not event_times:
-        raise ChatError(_("The journal has no message about entry {index}.", index=entry))
+        raise ChatError(_("The journal keeps only the latest messages, and has none about entry {index}.", index=entry))
     window = Window(
         min(event_times) - MESSAGE_SECONDS, max(event_times) + MARGIN_AFTER, _("path of entry {index}", index=entry)
     )
@@ -59,7 +65,7 @@ def events_of_entry(journal: JournalClient, entry: int) -> tuple[list[Event], Wi
 def last_events(journal: JournalClient, count: int) -> tuple[list[Event], Window]:
     """Return the latest events, all earlier events except messages, and a `Window` that shows the last `count`
     events."""
-    state_events = journal.events()
+    state_events = journal.history()
     events = journal.events(traffic=True)
     first_time = events[0].time if events else 0.0
     earlier_events = [event for event in state_events if event.time < first_time]

@@ -28,7 +28,7 @@ _INTRODUCTIONS: dict[VoterState, str] = {
 def explain_coordinator(session: ChatSession) -> tuple[str, Chain]:
     journal = session.need_journal()
     state = session.check_cluster().state
-    events = journal.events()
+    events = journal.history()
     if state.service == "working":
         return why_confirmed_coordinator(events, state.coordinator, state.epoch or 0)
     if state.writes not in ("refused", "waiting") and state.service != "electing":
@@ -48,7 +48,7 @@ def explain_role(session: ChatSession, name: str) -> tuple[str, Chain]:
     view = session.watcher.view_with(faults)
     state = view.state.state_of(name)
     is_running = state in ("alive", "cut_off")
-    chain = history_of(journal.events(), name, is_running=is_running, runs_here=name in faults.local_names)
+    chain = history_of(journal.history(), name, is_running=is_running, runs_here=name in faults.local_names)
     names = dict.fromkeys((*view.state.programs, *view.servers))
     if name in view.state.removed:
         present = _("{name} is not a voter and has stopped. To bring it back, type /promote {name}.", name=name)

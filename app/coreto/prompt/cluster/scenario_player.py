@@ -111,7 +111,7 @@ class ScenarioPlayer:
         """Save the page about this lesson in the current folder; return a message with its path."""
         lang = language()
         name = f"lab-{self._name}"
-        state_events = [event for event in journal.events() if event.time >= self._started_at]
+        state_events = [event for event in journal.history() if event.time >= self._started_at]
         try:
             events, window = events_around(journal, "coordinator")
         except ChatError:

@@ -281,7 +281,7 @@ def _poll_clock(session: ChatSession, server: str = "") -> Rows:
 
 
 def _left_out_clocks_footer(journal: JournalClient) -> str:
-    last_round = next((event for event in reversed(journal.events()) if isinstance(event, ClockRound)), None)
+    last_round = next((event for event in reversed(journal.history()) if isinstance(event, ClockRound)), None)
     rows = [row for row in last_round.clocks if row.left_out] if last_round is not None else []
     names = ", ".join(f"{row.name} ({sentence_for_code(LEFT_OUT_REASONS, row.left_out)})" for row in rows)
     return _("Servers left out of the last clock average: {names}.", names=names) if names else ""
@@ -461,12 +461,12 @@ def _explanation(session: ChatSession, topic: str) -> tuple[Rows, list[tuple[Eve
     if topic == "coordinator" and not rest:
         title, chain = explain_coordinator(session)
         steps = _without_middle([(event, describe_event(event)) for event in chain])
-        return _event_table(title, steps), election_briefly(chain, journal.events())
+        return _event_table(title, steps), election_briefly(chain, journal.history())
     is_about_clock = topic == "clock" and not rest
     is_about_role = topic == "down" and bool(rest)
     if is_about_clock or is_about_role:
-        title, chain = explain_role(session, resolve_roles(session, rest)) if rest else why_clock(journal.events())
-        main_steps = history_briefly(chain, journal.events()) if rest else clock_briefly(chain)
+        title, chain = explain_role(session, resolve_roles(session, rest)) if rest else why_clock(journal.history())
+        main_steps = history_briefly(chain, journal.history()) if rest else clock_briefly(chain)
         return _event_table(title, ((event, describe_event(event)) for event in chain)), main_steps
     if topic == "order" and (index := whole_number(rest, INDEX_MAX)):
         return _why_order(journal, index)

@@ -18,9 +18,10 @@ from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent
 from coreto.journal.events_on_disk import StoredEvents
 from coreto.journal.file import IN_MEMORY_EVENTS_MAX
-from coreto.journal.sink import RING_EVENTS_MAX
 from coreto.journal.traffic_events import Sent, Traffic
 
+OLDER_STATE_MAX = 10_000
+"""Maximum state events that are kept from dropped blocks."""
 BLOCK_EVENTS = 512
 
 
@@ -43,7 +44,7 @@ class RecentEvents:
         self._encode = msgspec.json.Encoder().encode_lines
         self._open_block: list[Event] = []
         self._blocks: deque[_Block] = deque()
-        self._older_state: deque[Event] = deque(maxlen=RING_EVENTS_MAX)
+        self._older_state: deque[Event] = deque(maxlen=OLDER_STATE_MAX)
         self._event_count = self._byte_count = 0
 
     def record(self, event: Event) -> None:
@@ -62,7 +63,7 @@ class RecentEvents:
             for block in self._blocks:
                 events += decode(block.lines)
             return sorted(events, key=attrgetter("time"))
-        stored = StoredEvents(decode)
+        stored = StoredEvents(lambda lines, _has_routine: decode(lines))
         stored.add(self._encode(self._older_state), list(self._older_state))
         while self._blocks:
             lines = self._blocks.popleft().lines

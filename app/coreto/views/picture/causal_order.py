@@ -3,74 +3,182 @@
 An event comes after the earlier events of its lane. A message arrives after it was sent (Lamport 1978). Where these two
 rules leave the order open, events are sorted by time. Times alone are not enough, because the clocks of two processes
 may differ a little.
+
+A journal may be larger than the memory, so the result is a stream of *steps*. Each is an event and, for the two ends of
+a message, the `Hop` that they share.
 """
 
 from __future__ import annotations
 
-import heapq
-from collections import defaultdict
-from collections.abc import Sequence
+from collections import deque
+from collections.abc import Iterable, Iterator, Sequence
+from heapq import heappop, heappush, heapreplace
 
 import msgspec
 
 from coreto.journal.event import Event, incarnation_of
+from coreto.journal.events_on_disk import blocks_of, late_message_ids
 from coreto.journal.traffic_events import Message, Received, Sent
+
+SKEW_SECONDS = 1.0
+"""How far ahead a journal on disk is read for the `Sent` of a receipt, in case the sender's clock is ahead."""
+HOPS_KEPT = 20_000
+"""How many of the latest messages are remembered until they arrive. Those that arrive late are remembered anyway."""
+
+
+class Hop(msgspec.Struct, gc=False):
+    """One message on its way. The reader of a stream notes here, at the `Sent`, what it needs at the `Received`."""
+
+    sender: str
+    addressee: str
+    is_sent: bool = False
+    """Whether the stream has passed the `Sent`."""
+    receivers: tuple[str, ...] = ()
+    is_shown: bool = False
+    is_counted: bool = False
+    position: int | None = None
+    """The position of the `Sent` in a `History`."""
+    textbook_clock: int = 0
+    vector_clock: dict[str, int] | None = None
+
+
+Step = tuple[Event, Hop | None]
+_Queued = tuple[float, int, Event]
+"""An event's time, its position in the file, and the event."""
 
 
 class History(msgspec.Struct, frozen=True):
-    """The sorted events. The position of an event is its index in `events`."""
+    """Sorted events in memory. The position of an event is its index in `events`."""
 
     events: tuple[Event, ...]
     send_position: dict[int, int]
-    """Maps the position of each `Received` to the position of its `Sent`, if the journal contains both."""
+    """Maps the position of each `Received` to the position of its `Sent`, if the history contains both."""
+
+    @classmethod
+    def of(cls, steps: Iterable[Step]) -> History:
+        events: list[Event] = []
+        send_position = {}
+        for position, (event, hop) in enumerate(steps):
+            events.append(event)
+            if hop is not None and isinstance(event, Sent):
+                hop.position = position
+            elif hop is not None and hop.position is not None:
+                send_position[position] = hop.position
+        return cls(tuple(events), send_position)
 
     def arrivals(self) -> dict[int, list[int]]:
         """Map the position of each `Sent` to the positions of the matching `Received` events."""
-        receipts_by_send: dict[int, list[int]] = defaultdict(list)
-        for receipt_position, send_position in self.send_position.items():
-            receipts_by_send[send_position].append(receipt_position)
-        return {send_position: sorted(receipt_position) for send_position, receipt_position in receipts_by_send.items()}
+        receipts_by_send: dict[int, list[int]] = {}
+        for receipt_position, send_position in sorted(self.send_position.items()):
+            receipts_by_send.setdefault(send_position, []).append(receipt_position)
+        return receipts_by_send
 
 
-def make_history(events: Sequence[Event]) -> History:
-    """Merge the events of all lanes into one history, ordered by cause and time.
-
-    The events of each lane must already be in order.
-    """
-    send_position = _match_receipts_with_sends(events)
-    order = _topological_order(events, send_position)
-    new_position = {old: new for new, old in enumerate(order)}
-    sorted_send_position = {}
-    for receipt, send in send_position.items():
-        if new_position[send] < new_position[receipt]:
-            sorted_send_position[new_position[receipt]] = new_position[send]
-    return History(tuple(events[old] for old in order), sorted_send_position)
+def causal_order(events: Sequence[Event], omitted_types: frozenset[type[Event]] = frozenset()) -> Iterator[Step]:
+    """Merge the events of all lanes, ordered by cause and time. The events of each lane must already be in order."""
+    sorter = _CausalSorter(late_message_ids(events))
+    for block, earliest_later_time in blocks_of(events):
+        sorter.add(event for event in block if type(event) not in omitted_types)
+        yield from sorter.take_until(earliest_later_time - SKEW_SECONDS)
+        while sorter.give_up_waiting(earliest_later_time - 2 * SKEW_SECONDS):
+            yield from sorter.take_until(earliest_later_time - SKEW_SECONDS)
+        sorter.forget_old_hops()
 
 
-def subset(history: History, positions: Sequence[int]) -> History:
-    """Return a history with only the events at the given positions."""
-    new_position = {old: new for new, old in enumerate(positions)}
-    send_position = {
-        new_position[received]: new_position[sent]
-        for received, sent in history.send_position.items()
-        if received in new_position and sent in new_position
-    }
-    return History(tuple(history.events[old] for old in positions), send_position)
+class _CausalSorter:
+    """Kahn's topological sort. Only the first queued event of a lane can be next, so a heap holds one for each lane."""
+
+    def __init__(self, late_ids: frozenset[str]) -> None:
+        self._late_ids = late_ids
+        self._count = 0
+        self._queues: dict[str, deque[_Queued]] = {}
+        self._heads: list[_Queued] = []
+        self._hops: dict[str, Hop] = {}
+        """By message id, the oldest first."""
+        self._waiting: dict[str, list[_Queued]] = {}
+        """The heads that are out of the heap until their message has been sent, by its id."""
+        self._orphans: set[int] = set()
+        """The positions of receipts that no longer wait for their `Sent`."""
+
+    def add(self, events: Iterable[Event]) -> None:
+        queues, hops = self._queues, self._hops
+        position = self._count
+        for event in events:
+            position += 1
+            queued = (event.time, position, event)
+            if queue := queues.get(event.lane):
+                queue.append(queued)
+            else:
+                queues[event.lane] = deque([queued])
+                heappush(self._heads, queued)
+            if type(event) is Sent and event.message and event.message not in hops:
+                hops[event.message] = Hop(event.lane, event.peer)
+        self._count = position
+
+    def take_until(self, time: float) -> Iterator[Step]:
+        """Yield the queued events up to a time, except those that wait for a message. This runs once for each event."""
+        queues, heads, hops, waiting = self._queues, self._heads, self._hops, self._waiting
+        while heads and heads[0][0] <= time:
+            event = heads[0][2]
+            hop = None
+            if type(event) is Received and (hop := hops.get(event.message)) is not None and not hop.is_sent:
+                if heads[0][1] not in self._orphans:
+                    waiting.setdefault(event.message, []).append(heappop(heads))
+                    continue
+                hop = None
+            queue = queues[event.lane]
+            queue.popleft()
+            if queue:
+                heapreplace(heads, queue[0])
+            else:
+                heappop(heads)
+            if type(event) is Sent and event.message:
+                hop = hops.get(event.message)
+                if hop is None or hop.is_sent:  # the id is used again, and later receipts belong to this message
+                    hop = hops[event.message] = Hop(event.lane, event.peer)
+                hop.is_sent = True
+                if waiting:
+                    for receipt in waiting.pop(event.message, ()):
+                        heappush(heads, receipt)
+            yield event, hop
+
+    def give_up_waiting(self, time: float) -> bool:
+        """Release the oldest receipt that waits, unless it is later than `time`. Return whether there was one.
+
+        If two runs used the same message ids, two lanes may each wait for a message that the other sends later.
+        """
+        message_id = min(self._waiting, key=self._waiting.__getitem__, default=None)
+        if message_id is None or self._waiting[message_id][0][0] > time:
+            return False
+        for receipt in self._waiting.pop(message_id):
+            self._orphans.add(receipt[1])
+            heappush(self._heads, receipt)
+        return True
+
+    def forget_old_hops(self) -> None:
+        if len(self._hops) > 2 * HOPS_KEPT + len(self._late_ids):
+            for message_id in list(self._hops)[:-HOPS_KEPT]:
+                if self._hops[message_id].is_sent and message_id not in self._late_ids:
+                    del self._hops[message_id]
 
 
-def vector_clocks(history: History) -> list[dict[str, int]]:
-    """Return the vector clock of every event (Mattern 1989)."""
-    latest_by_lane: dict[str, dict[str, int]] = {}
-    clocks: list[dict[str, int]] = []
-    for position, event in enumerate(history.events):
-        clock = dict(latest_by_lane.get(event.lane, {}))
-        if position in history.send_position:
-            for lane, count in clocks[history.send_position[position]].items():
-                clock[lane] = max(clock.get(lane, 0), count)
-        clock[event.lane] = clock.get(event.lane, 0) + 1
-        latest_by_lane[event.lane] = clock
-        clocks.append(clock)
-    return clocks
+def with_textbook_clocks(steps: Iterable[Step]) -> Iterator[Step]:
+    """Replace the Lamport timestamps with those that Lamport's original rules give (1978, IR1 and IR2)."""
+    clock_by_lane: dict[str, int] = {}
+    for event, hop in steps:
+        # An event without a Lamport timestamp gets none, except a captured message (it has a `pattern`).
+        if not event.clock and not getattr(event, "pattern", ""):
+            yield event, hop
+            continue
+        sender_clock = hop.textbook_clock if hop is not None and isinstance(event, Received) else 0
+        clock = clock_by_lane[event.lane] = max(clock_by_lane.get(event.lane, 0), sender_clock) + 1
+        if hop is not None and isinstance(event, Sent):
+            hop.textbook_clock = clock
+        if isinstance(event, Message):
+            stamp = sender_clock if isinstance(event, Received) else clock
+            yield msgspec.structs.replace(event, clock=clock, stamp=stamp), hop
+        else:
+            yield msgspec.structs.replace(event, clock=clock), hop
 
 
 def without_decreasing_clocks(events: Sequence[Event]) -> list[Event]:
@@ -83,77 +191,3 @@ def without_decreasing_clocks(events: Sequence[Event]) -> list[Event]:
         cleaned_events.append(msgspec.structs.replace(event, clock=0) if has_decreased else event)
         highest_clock[incarnation_of(event)] = max(event.clock, highest_clock.get(incarnation_of(event), 0))
     return cleaned_events
-
-
-def with_textbook_clocks(history: History) -> History:
-    """Replace the Lamport timestamps with those that Lamport's original rules give (1978, IR1 and IR2)."""
-    clock_by_lane: dict[str, int] = {}
-    restamped_events: list[Event] = []
-    for position, event in enumerate(history.events):
-        # An event without a Lamport timestamp gets none, except a captured message (it has a `pattern`).
-        if not event.clock and not getattr(event, "pattern", ""):
-            restamped_events.append(event)
-            continue
-        sender_clock = (
-            restamped_events[history.send_position[position]].clock if position in history.send_position else 0
-        )
-        clock = max(clock_by_lane.get(event.lane, 0), sender_clock) + 1
-        clock_by_lane[event.lane] = clock
-        restamped = msgspec.structs.replace(event, clock=clock)
-        if isinstance(restamped, Message):
-            restamped = msgspec.structs.replace(restamped, stamp=sender_clock if isinstance(event, Received) else clock)
-        restamped_events.append(restamped)
-    return History(tuple(restamped_events), history.send_position)
-
-
-def _match_receipts_with_sends(events: Sequence[Event]) -> dict[int, int]:
-    """Map the position of each `Received` to the position of its `Sent`. If several `Sent` events have the same id, use
-    the last one before the `Received`."""
-    sends_by_id: dict[str, list[int]] = defaultdict(list)
-    for position, event in enumerate(events):
-        if isinstance(event, Sent) and event.message:
-            sends_by_id[event.message].append(position)
-    send_position = {}
-    for position, event in enumerate(events):
-        if isinstance(event, Received) and event.message in sends_by_id:
-            candidates = sends_by_id[event.message]
-            earlier_sends = [candidate for candidate in candidates if events[candidate].time <= event.time]
-            send_position[position] = earlier_sends[-1] if earlier_sends else candidates[0]
-    return send_position
-
-
-def _topological_order(events: Sequence[Event], send_position: dict[int, int]) -> list[int]:
-    """Return the positions of the events, each after its causes and otherwise by time (Kahn's algorithm)."""
-    causes_by_event = _direct_causes(events, send_position)
-    effects_by_event: dict[int, list[int]] = defaultdict(list)
-    for position, causes in enumerate(causes_by_event):
-        for cause in causes:
-            effects_by_event[cause].append(position)
-    unsorted_causes = [len(causes) for causes in causes_by_event]
-    ready = [(event.time, position) for position, event in enumerate(events) if not unsorted_causes[position]]
-    heapq.heapify(ready)
-    order: list[int] = []
-    while ready:
-        _time, position = heapq.heappop(ready)
-        order.append(position)
-        for effect in effects_by_event[position]:
-            unsorted_causes[effect] -= 1
-            if not unsorted_causes[effect]:
-                heapq.heappush(ready, (events[effect].time, effect))
-    if len(order) == len(events):
-        return order
-    # If two runs used the same message ids, there may be a cycle. Then sort by time alone.
-    return sorted(range(len(events)), key=lambda position: (events[position].time, position))
-
-
-def _direct_causes(events: Sequence[Event], send_position: dict[int, int]) -> list[list[int]]:
-    """Return, for each event, the positions of the previous event of its lane, and of the send that it receives."""
-    latest_by_lane: dict[str, int] = {}
-    causes_by_event: list[list[int]] = []
-    for position, event in enumerate(events):
-        causes = [latest_by_lane[event.lane]] if event.lane in latest_by_lane else []
-        if position in send_position:
-            causes.append(send_position[position])
-        causes_by_event.append(causes)
-        latest_by_lane[event.lane] = position
-    return causes_by_event

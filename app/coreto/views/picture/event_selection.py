@@ -3,26 +3,28 @@
 A `Window` limits the time. Within it, the events in *focus* come first: those of an election, or of the log entries
 that the user asked for. Whole categories of messages follow, the most important first, while the diagram has room.
 
-`select_events` is the entry point. An event's *position* is its index in the causally sorted `History`. Only the
-messages of a tapped system have a `pattern`, so the code tests that field to recognise them.
+`select_events` and `exported_steps` are the entry points. Only the messages of a tapped system have a `pattern`, so the
+code tests that field to recognise them.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections import Counter, deque
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
 
 import msgspec
 
 from coreto.journal import events as ev
-from coreto.journal.entry_lookup import events_about_entry, requests_answered
 from coreto.journal.event import Event
 from coreto.journal.events import Halted, PublicationsReceived, RoleEnded, RoleStarted
-from coreto.journal.events_on_disk import StoredEvents, events_for_diagram, state_events, time_span
+from coreto.journal.events_on_disk import StoredEvents, between, events_near, state_events, time_span
 from coreto.journal.tapped_events import is_tapped
-from coreto.journal.traffic_events import Applied, Message, Received, Sent, Snapshot, Traffic
+from coreto.journal.traffic_events import Message, Received, Sent, Snapshot, Traffic
 from coreto.texts import N_, ExplainedError, _, plural
-from coreto.views.picture.causal_order import History, make_history, subset, with_textbook_clocks
+from coreto.views.picture.causal_order import History, Hop, Step, causal_order, with_textbook_clocks
+from coreto.views.picture.focus import election_events, entry_events, id_of, publication_indexes, tapped_publications
 from coreto.views.picture.panels import DIAGRAM_TOPICS
 from coreto.views.tapped import category_of_tapped_message, changes_of_coordinator, findings_of
 from coreto.views.why import latest_election
@@ -53,10 +55,15 @@ class DiagramFilter(msgspec.Struct, frozen=True):
     by_the_book: bool = False
     """Show the Lamport timestamps that Lamport's own rules give, instead of the recorded ones."""
 
+    @property
+    def is_about_entries(self) -> bool:
+        """Whether the user asked for one log entry, or for the entries of one channel."""
+        return bool(self.entry or self.channel)
+
 
 class Selection(msgspec.Struct, frozen=True):
-    """The events that a diagram shows. `earlier` contains the events before them; `left_out` counts the omitted events
-    of each kind."""
+    """The events that a diagram shows. `earlier` contains the state events before them; `left_out` counts the omitted
+    events of each kind."""
 
     history: History
     earlier: tuple[Event, ...]
@@ -73,59 +80,65 @@ class Selection(msgspec.Struct, frozen=True):
 def select_events(events: Sequence[Event], filters: DiagramFilter) -> Selection:
     """Return the events to draw. Of a journal on disk, read only the blocks that are needed, if possible."""
     window = filters.window or default_window(events)
-    if filters.by_the_book:  # each value depends on all events before it
-        return _select_in_window(list(events), filters, window)
-    if window.last and isinstance(events, StoredEvents):
+    if window.last and isinstance(events, StoredEvents) and not filters.by_the_book:
         for block_count in LAST_BLOCKS:
             since = events.time_before(window.until, block_count)
-            selection = _select_in_window(events_for_diagram(events, since, window.until), filters, window)
+            selection = _EventPicker(events_near(events, since, window.until), filters, window).selection()
             # These blocks suffice if they have enough events, and the diagram begins inside them.
             if len(selection.history.events) >= window.last and selection.history.events[0].time >= since:
                 return selection
-    return _select_in_window(events_for_diagram(events, window.since, window.until), filters, window)
+    return _picker_for(events, filters, window).selection()
 
 
-def _select_in_window(events: Sequence[Event], filters: DiagramFilter, window: Window) -> Selection:
-    # Unless the user has set a filter, an election shows only the servers, and the messages of the category `election`.
-    has_filter = any((filters.kinds, filters.lanes, filters.entry, filters.channel))
-    if window.is_election and not has_filter:
-        filters = msgspec.structs.replace(filters, kinds=("election",), lanes=_servers(events))
-    history = make_history(_drawable(events))
-    if filters.by_the_book:
-        history = with_textbook_clocks(history)
-    picker = _EventPicker(history, filters, window)
-    positions = picker.pick(window.last)
-    picked_positions = set(positions)
-    # For "the last N events", the older ones were not asked for, so the footer does not count them as left out.
-    first_position = positions[0] if window.last and positions else 0
-    omitted_events = [
-        history.events[position]
-        for position in picker.positions_in_window
-        if position >= first_position and position not in picked_positions
-    ]
-    start_time = history.events[positions[0]].time if positions else window.since
-    earlier = [event for event in events if event.time < start_time]
-    inferences = tuple(event for event in events if isinstance(event, _INFERENCES))
-    left_out = count_by_kind(event for event in omitted_events if not isinstance(event, _INFERENCES))
-    return Selection(
-        history=subset(history, positions),
-        earlier=tuple(earlier),
-        left_out=left_out,
-        window=window,
-        seen_until=_last_receipt_times(events),
-        by_the_book=filters.by_the_book,
-        inferences=inferences,
-    )
+def exported_steps(events: Sequence[Event], filters: DiagramFilter) -> Iterator[Step]:
+    """Yield all events that the filters allow, in causal order. Unlike a diagram, an export has room for all."""
+    window = filters.window or whole_window(events)
+    if window.last:
+        return causal_order(select_events(events, filters).history.events)
+    if filters.lanes or filters.is_about_entries or filters.kinds != ALL_KINDS or window != whole_window(events):
+        return _picker_for(events, filters, window).matching_steps()
+    return (step for step in _drawable_steps(events) if type(step[0]) is not Sent or not _is_to_own_lane(step[0]))
 
 
-def _drawable(events: Sequence[Event]) -> list[Event]:
+def _picker_for(events: Sequence[Event], filters: DiagramFilter, window: Window) -> _EventPicker:
+    if filters.is_about_entries and isinstance(events, StoredEvents):
+        # Heartbeats take longest to read. The other events show which part of the journal must be read in full.
+        skimmed = events.between(window.since, window.until).without_routine()
+        times = [event.time for event in _entry_focus(skimmed, filters)]
+        since = max(window.since, min(times) - NARROWED_MARGIN)
+        window = msgspec.structs.replace(window, since=since, until=min(window.until, max(times) + NARROWED_MARGIN))
+    # A textbook clock depends on all events before it.
+    since = -math.inf if filters.by_the_book else window.since
+    return _EventPicker(events_near(events, since, window.until), filters, window)
+
+
+def _entry_focus(events: Sequence[Event], filters: DiagramFilter) -> list[Event]:
+    """Return the events about the entry or the channel that the user asked for; raise `NothingToShowError` if there
+    are none."""
+    if is_tapped(events):
+        found = [] if filters.entry else tapped_publications(events, filters.channel)
+        error_text = _("The capture contains no matching messages.")
+    else:
+        found = entry_events(events, {filters.entry} if filters.entry else publication_indexes(events, filters.channel))
+        error_text = _("The journal contains no matching messages. Was the cluster started with --journal?")
+    if not found:
+        raise NothingToShowError(error_text)
+    return found
+
+
+def _drawable_steps(events: Sequence[Event]) -> Iterator[Step]:
     """Leave out the reports of logs and timers (`Snapshot`), and findings that were replaced or withdrawn."""
-    current_finding_ids = {finding.id for finding in findings_of(events)}
-    return [
-        event
-        for event in events
-        if not isinstance(event, Snapshot) and (not isinstance(event, ev.Found) or event.id in current_finding_ids)
-    ]
+    steps = causal_order(events, _SNAPSHOT_TYPES)
+    findings = [event for event in state_events(events) if isinstance(event, ev.Found)]
+    if not findings:
+        return steps
+    current_ids = {finding.id for finding in findings_of(findings)}
+    return (step for step in steps if not isinstance(step[0], ev.Found) or step[0].id in current_ids)
+
+
+def _is_to_own_lane(message: Sent) -> bool:
+    """A restarted server may send such a message, because it still lists itself as a peer. It is not drawn."""
+    return message.peer == message.lane
 
 
 def _servers(events: Sequence[Event]) -> tuple[str, ...]:
@@ -145,77 +158,140 @@ def _last_receipt_times(events: Sequence[Event]) -> dict[str, float]:
 
 
 class _EventPicker:
-    """Applies the filters of a diagram to a history. It names each event by its position in the history."""
+    """Applies the filters of a diagram. It reads the events several times, and keeps only those that it picks. An
+    event's *position* is its index in the causal order."""
 
-    def __init__(self, history: History, filters: DiagramFilter, window: Window) -> None:
-        self._history = history
+    def __init__(self, events: Sequence[Event], filters: DiagramFilter, window: Window) -> None:
+        # Unless the user has set a filter, an election shows only the servers, and the messages of the election.
+        if window.is_election and not (filters.kinds or filters.lanes or filters.is_about_entries):
+            filters = msgspec.structs.replace(filters, kinds=("election",), lanes=_servers(events))
+        self._events = events
         self._filters = filters
-        self.positions_in_window = self._positions_within(window)
-        self._heartbeats = heartbeat_positions(history.events)
-        self._arrivals = history.arrivals()
-        self._focus_ids = self._find_focus_ids()
-        if self._is_about_entries:
-            self.positions_in_window = self._positions_within(self._window_around_focus())
+        self._asked_window = window
+        self._steps_in_memory = None if isinstance(events, StoredEvents) else list(self._read_steps())
+        self._window = self._window_around_focus() if filters.is_about_entries else window
+        self._unexpected_receivers = self._find_unexpected_receivers() if filters.lanes else {}
 
-    def pick(self, last: int) -> list[int]:
-        """Return the positions of the selected events, with the receipts of each selected `Sent`.
+    def selection(self) -> Selection:
+        picked = self._pick_latest() if self._asked_window.last else self._pick_by_priority()
+        # For "the last N events", the older ones were not asked for, so the footer does not count them as left out.
+        first_counted = min(picked, default=0) if self._asked_window.last else 0
+        shown: list[Step] = []
+        left_out: Counter[str] = Counter()
+        for position, (event, hop) in enumerate(self._steps()):
+            if self._is_shown(event, hop, is_picked=position in picked):
+                shown.append((event, hop))
+            elif position >= first_counted and self._window.contains(event) and not isinstance(event, _INFERENCES):
+                _count_by_kind(left_out, event, hop)
+        start_time = shown[0][0].time if shown else self._asked_window.since
+        changes = state_events(self._events)
+        return Selection(
+            history=History.of(shown),
+            earlier=tuple(event for event in changes if event.time < start_time),
+            left_out={kind: left_out[kind] for kind in sorted(left_out, key=lambda kind: (-left_out[kind], kind))},
+            window=self._asked_window,
+            seen_until=_last_receipt_times(self._events),
+            by_the_book=self._filters.by_the_book,
+            inferences=tuple(event for event in changes if isinstance(event, _INFERENCES)),
+        )
 
-        If `last` is not 0, select that many of the latest matching events. Otherwise fill the diagram by priority.
-        """
-        matching = [position for position in self.positions_in_window if self._matches_filter(position)]
-        if last:
-            return self._with_arrivals(matching[-last:])
-        # The focus and the state events are always shown, even beyond `max_events`.
-        picked: list[int] = []
-        for group in ("focus", STATE_EVENT, *CATEGORIES):
-            in_group = [position for position in matching if self._priority_group(position) == group]
-            capacity = self._filters.max_events - len(picked)
-            if len(in_group) > capacity and group not in ("focus", STATE_EVENT):
+    def matching_steps(self) -> Iterator[Step]:
+        """Yield every event that the filters allow, with the receipts of its messages."""
+        return ((event, hop) for event, hop, matches in self._judged() if self._is_shown(event, hop, is_picked=matches))
+
+    def _pick_latest(self) -> set[int]:
+        matching = (position for position, (_event, _hop, matches) in enumerate(self._judged()) if matches)
+        return set(deque(matching, self._asked_window.last))
+
+    def _pick_by_priority(self) -> set[int]:
+        """Fill the diagram group by group. The focus and the state events are shown even beyond `max_events`."""
+        max_events = self._filters.max_events
+        groups: dict[str, list[int]] = {group: [] for group in (*_ALWAYS_SHOWN, *CATEGORIES)}
+        for position, (event, _hop, matches) in enumerate(self._judged()):
+            if matches:
+                group = "focus" if id_of(event) in self._focus_ids else category_of(event)
+                if group in _ALWAYS_SHOWN or len(groups[group]) <= max_events:  # one more shows that it does not fit
+                    groups[group].append(position)
+        picked: set[int] = set()
+        for group, positions in groups.items():
+            capacity = max(0, max_events - len(picked))
+            if len(positions) > capacity and group not in _ALWAYS_SHOWN:
                 # Show a category completely or not at all, unless the diagram would be almost empty.
                 if len(picked) < EVENTS_MIN:
-                    picked += in_group[:capacity]
+                    picked.update(positions[:capacity])
                 break
-            picked += in_group
-        return self._with_arrivals(picked)
+            picked.update(positions)
+        return picked
 
-    def _positions_within(self, window: Window) -> list[int]:
-        return [position for position, event in enumerate(self._history.events) if window.contains(event)]
+    def _is_shown(self, event: Event, hop: Hop | None, *, is_picked: bool) -> bool:
+        """Whether an event is picked, or is the arrival of a message that is. Call this once for each step."""
+        if hop is None:
+            return is_picked
+        if isinstance(event, Sent):
+            hop.is_shown = is_picked
+        return is_picked or (hop.is_shown and self._is_in_selected_lanes(event, hop))
+
+    # Reading.
+
+    def _steps(self) -> Iterable[Step]:
+        return self._read_steps() if self._steps_in_memory is None else self._steps_in_memory
+
+    def _read_steps(self) -> Iterator[Step]:
+        steps = _drawable_steps(self._events)
+        return with_textbook_clocks(steps) if self._filters.by_the_book else steps
+
+    def _judged(self) -> Iterator[tuple[Event, Hop | None, bool]]:
+        """Yield each step, and whether the window and the filters allow it."""
+        heartbeats = _HeartbeatDetector()
+        for event, hop in self._steps():
+            is_heartbeat = heartbeats.is_heartbeat(event)
+            yield event, hop, self._window.contains(event) and self._matches_filter(event, hop, is_heartbeat)
+
+    # The focus.
+
+    @cached_property
+    def _focus(self) -> list[Event]:
+        window = self._asked_window
+        if self._steps_in_memory is None:
+            events = between(self._events, window.since, window.until)
+        else:
+            events = [event for event, _hop in self._steps_in_memory if window.contains(event)]
+        if self._filters.is_about_entries:
+            return _entry_focus(events, self._filters)
+        if is_tapped(self._events):
+            return [event for event in state_events(events) if isinstance(event, ev.CoordinatorNamed | ev.Found)]
+        return election_events(events)
+
+    @cached_property
+    def _focus_ids(self) -> set[str]:
+        # An announcement or a finding in a tapped system stands for the message that shows it.
+        names_message = ev.CoordinatorNamed | ev.Found
+        return {event.message if isinstance(event, names_message) else id_of(event) for event in self._focus} - {""}
 
     def _window_around_focus(self) -> Window:
-        events = [self._history.events[position] for position in self.positions_in_window]
-        times = [event.time for event in events if id_of(event) in self._focus_ids]
+        """Return the time span of the focus, with the arrivals of its messages."""
+        in_window = (event for event, _hop in self._steps() if self._asked_window.contains(event))
+        times = [event.time for event in in_window if id_of(event) in self._focus_ids]
         return Window(min(times, default=0.0) - MARGIN_BEFORE, max(times, default=0.0) + MARGIN_AFTER)
 
-    def _with_arrivals(self, positions: Iterable[int]) -> list[int]:
-        with_receipts = set(positions)
-        for position in list(with_receipts):
-            with_receipts.update(
-                arrival for arrival in self._arrivals.get(position, ()) if self._is_in_selected_lanes(arrival)
-            )
-        return sorted(with_receipts)
+    # The filters.
 
-    def _priority_group(self, position: int) -> str:
-        event = self._history.events[position]
-        return "focus" if id_of(event) in self._focus_ids else category_of(event)
-
-    def _matches_filter(self, position: int) -> bool:
-        event = self._history.events[position]
-        # A message to the sender's own lane is not drawn. A restarted server may send one: it still lists itself as a
-        # peer.
-        if not self._is_in_selected_lanes(position) or (isinstance(event, Sent) and event.peer == event.lane):
+    def _matches_filter(self, event: Event, hop: Hop | None, is_heartbeat: bool) -> bool:
+        if not self._is_in_selected_lanes(event, hop) or (isinstance(event, Sent) and _is_to_own_lane(event)):
             return False
         if not isinstance(event, Message):
             return self._state_event_matches_filter(event)
-        if self._is_about_entries:
+        if self._filters.is_about_entries:
             return id_of(event) in self._focus_ids
-        if self._filters.kinds:
-            return event.kind in self._filters.kinds or self._category_at(position) in self._filters.kinds
-        return position not in self._heartbeats and event.pattern != "subscription"
+        if kinds := self._filters.kinds:
+            return event.kind in kinds or ("heartbeats" if is_heartbeat else category_of(event)) in kinds
+        return not is_heartbeat and event.pattern != "subscription"
 
     def _state_event_matches_filter(self, event: Event) -> bool:
         # Not messages, but as frequent: applied log entries, and lines that a tapped container printed.
         if isinstance(event, Traffic):
-            return id_of(event) in self._focus_ids or bool({"applied", "log"} & set(self._filters.kinds))
+            kinds = self._filters.kinds
+            return "applied" in kinds or "log" in kinds or id_of(event) in self._focus_ids
         if isinstance(event, _INFERENCES):
             return "members" in self._filters.kinds
         if isinstance(event, PublicationsReceived):
@@ -223,188 +299,41 @@ class _EventPicker:
         if category_of(event) == STATE_EVENT:
             return True
         if not self._filters.kinds:
-            return not self._is_about_entries
+            return not self._filters.is_about_entries
         return category_of(event) in self._filters.kinds
 
-    def _category_at(self, position: int) -> str:
-        return "heartbeats" if position in self._heartbeats else category_of(self._history.events[position])
-
-    def _is_in_selected_lanes(self, position: int) -> bool:
+    def _is_in_selected_lanes(self, event: Event, hop: Hop | None) -> bool:
         """Whether the filter allows an event. For a message, the filter must allow the lanes of sender and receiver."""
         lanes = self._filters.lanes
-        event = self._history.events[position]
         if not lanes or event.role == "cluster":
             return True
-        return event.lane in lanes and bool(self._lanes_at_other_end(position) & set(lanes))
+        return event.lane in lanes and any(lane in lanes for lane in self._lanes_at_other_end(event, hop))
 
-    def _lanes_at_other_end(self, position: int) -> set[str]:
+    def _lanes_at_other_end(self, event: Event, hop: Hop | None) -> tuple[str, ...]:
         """Return the lanes at the other end of a message, even if they recorded nothing."""
-        event = self._history.events[position]
         if not isinstance(event, Message) or (event.kind == "announcement" and not event.pattern):
-            return {event.lane}
-        ends = self._arrivals.get(position, [])
-        if position in self._history.send_position:
-            ends = [self._history.send_position[position]]
-        return {self._history.events[end].lane for end in ends} or {event.peer}
-
-    @property
-    def _is_about_entries(self) -> bool:
-        """Whether the user asked for one log entry, or for the entries of one channel."""
-        return bool(self._filters.entry or self._filters.channel)
-
-    def _find_focus_ids(self) -> set[str]:
-        events = [self._history.events[position] for position in self.positions_in_window]
-        if is_tapped(self._history.events):
-            return _tapped_event_ids(events, self._filters)
-        if not self._is_about_entries:
-            return election_event_ids(events)
-        entries = {self._filters.entry} if self._filters.entry else publication_indexes(events, self._filters.channel)
-        event_ids = entry_event_ids(events, entries)
-        if not event_ids:
-            raise NothingToShowError(_(_NO_ENTRY))
-        return event_ids
-
-
-_NO_ENTRY = N_("The journal contains no matching messages. Was the cluster started with --journal?")
-
-
-ENTRIES_MAX = 50
-"""Maximum log entries of one channel in a diagram."""
-ELECTION_MESSAGES = frozenset({"prepare", "promise", "refuse", "announcement", "handover_ask", "handover_now"})
-
-
-def id_of(event: Event) -> str:
-    """Return the id of an event. The sending and the receipt of a message have the same id."""
-    return (event.message if isinstance(event, Message) else "") or event.id
-
-
-def election_event_ids(events: Sequence[Event]) -> set[str]:
-    """Return the ids of the events of an election, up to the first acknowledged write."""
-    candidates = {event.name for event in events if isinstance(event, ev.RoleChanged) and event.state == "candidate"}
-    election_messages = [
-        event for event in events if isinstance(event, Message) and _belongs_to_election(event, candidates)
-    ]
-    first_entry_events, _numbers = _events_about_entries(events, _election_entries(events))
-    return _ids_of([*_without_repeats(election_messages), *first_entry_events, *_first_replies(events)])
-
-
-def _ids_of(events: Iterable[Event]) -> set[str]:
-    return {id_of(event) for event in events} - {""}
-
-
-def _tapped_event_ids(events: Sequence[Event], filters: DiagramFilter) -> set[str]:
-    """Return the ids of the publications on a channel; or else of the messages that announcements and findings name."""
-    if not filters.entry and not filters.channel:
-        return {event.message for event in events if isinstance(event, ev.CoordinatorNamed | ev.Found)} - {""}
-    publications = [event for event in events if isinstance(event, Sent) and event.pattern == "publication"]
-    message_ids = [event.message for event in publications if event.topic == filters.channel and not filters.entry]
-    if not message_ids:
-        raise NothingToShowError(_("The capture contains no matching messages."))
-    return set(message_ids[-ENTRIES_MAX:])
-
-
-def entry_event_ids(events: Sequence[Event], entries: set[int]) -> set[str]:
-    """Return the ids of the events about the given log entries, up to the time when the last server applied them."""
-    entry_events, request_numbers = _events_about_entries(events, entries)
-    until = max((event.time for event in entry_events if isinstance(event, Applied)), default=float("inf"))
-    entry_events = [event for event in entry_events if event.time <= until]
-    answer_ids = {event.message for event in entry_events if isinstance(event, Message) and event.kind == "answers"}
-    return _ids_of([*entry_events, *_broker_messages(events, request_numbers, answer_ids)])
-
-
-def publication_indexes(events: Iterable[Event], topic: str) -> set[int]:
-    """Return the log indexes of the latest messages in a channel or to a user."""
-    indexes = set()
-    for event in events:
-        if isinstance(event, Applied):
-            indexes |= {index for index, entry in enumerate(event.entries, event.first) if entry.topic == topic}
-    return set(sorted(indexes)[-ENTRIES_MAX:])
-
-
-def _events_about_entries(events: Sequence[Event], entries: set[int]) -> tuple[list[Traffic], set[str]]:
-    """Return the events about the given log entries, and the broker's numbers for the requests that led to these
-    entries."""
-    entry_events: list[Traffic] = []
-    for index in sorted(entries):
-        entry_events += [event for event in events_about_entry(events, index) if isinstance(event, Traffic)]
-    request_numbers: set[str] = set()
-    for event in entry_events:
-        if isinstance(event, Message) and event.kind == "answers":
-            for index in entries:
-                request_numbers.update(requests_answered(event, index))
-    return entry_events, request_numbers
-
-
-def _election_entries(events: Iterable[Event]) -> set[int]:
-    """Return the log indexes of each new coordinator's first entry (its noop), and of its first acknowledged write."""
-    indexes = set()
-    for event in events:
-        match event:
-            case ev.RoleChanged(state="establishing", index=index) | ev.FirstAcknowledged(index=index):
-                indexes.add(index)
-            case _:
-                pass
-    return indexes
-
-
-def _belongs_to_election(event: Message, candidates: set[str]) -> bool:
-    """Whether a message is part of an election. A pre-vote counts only if its requester became a candidate."""
-    if event.kind in ("call", "call_answer"):  # the request and the reply of a pre-vote
-        is_at_requester = isinstance(event, Sent) if event.kind == "call" else not isinstance(event, Sent)
-        requester = event.lane if is_at_requester else event.peer
-        return requester in candidates
-    return bool(candidates) and event.kind in ELECTION_MESSAGES
-
-
-def _without_repeats(messages: Sequence[Message]) -> list[Message]:
-    """If a message was sent several times, keep only two attempts: the first one, and the first one that arrived."""
-    arrived_ids = {event.message for event in messages if isinstance(event, Received)}
-    first_attempts: dict[tuple[object, ...], Message] = {}
-    for event in messages:
+            return (event.lane,)
         if isinstance(event, Sent):
-            key = (event.lane, event.peer, event.kind, event.epoch)
-            first_attempts.setdefault(key, event)
-            if event.message in arrived_ids:
-                first_attempts.setdefault((*key, "arrived"), event)
-    return list(first_attempts.values())
+            return self._unexpected_receivers.get(event.message, (event.peer,))
+        return (event.peer if hop is None else hop.sender,)
 
-
-def _first_replies(events: Iterable[Event]) -> list[Event]:
-    """For each epoch, return the coordinator's first reply to the broker, and the broker's next reply to a client."""
-    replies: list[Event] = []
-    expected_kinds: list[str] = []
-    for event in events:
-        if isinstance(event, ev.FirstAcknowledged):
-            expected_kinds = ["answers", "replies"]
-        elif isinstance(event, Sent) and expected_kinds and event.kind == expected_kinds[0]:
-            expected_kinds = expected_kinds[1:]
-            replies.append(event)
-    return replies
-
-
-def _broker_messages(events: Iterable[Event], request_numbers: set[str], answer_ids: set[str]) -> list[Event]:
-    """For each of the given requests, return the broker's first message to a server, and the broker's reply to the
-    client."""
-    messages: list[Event] = []
-    is_reply_due = False
-    for event in events:
-        if not isinstance(event, Message):
-            continue
-        if isinstance(event, Sent) and event.kind == "work" and request_numbers & {item.who for item in event.items}:
-            request_numbers = request_numbers - {item.who for item in event.items}
-            messages.append(event)
-        elif isinstance(event, Received) and event.message in answer_ids:
-            # The broker has the server's answer, so its next `replies` carries it to the client.
-            is_reply_due = True
-        elif isinstance(event, Sent) and event.kind == "replies" and is_reply_due:
-            is_reply_due = False
-            messages.append(event)
-    return messages
+    def _find_unexpected_receivers(self) -> dict[str, tuple[str, ...]]:
+        """Return the lanes that a message reached, if they are not just the `peer` of its `Sent`. A server that has
+        just started may know another only by its address, for example."""
+        receivers = {}
+        for event, hop in self._steps():
+            if hop is not None and isinstance(event, Received):
+                hop.receivers += (event.lane,)
+                if set(hop.receivers) != {hop.addressee}:
+                    receivers[event.message] = hop.receivers
+        return receivers
 
 
 MARGIN_BEFORE = 0.02
 MARGIN_AFTER = 0.05
 """Seconds shown before the first and after the last event in focus."""
+NARROWED_MARGIN = 1.0
+"""Seconds that are read in full around the events in focus."""
 LAST_EVENTS = 60
 """Number of events shown by default if there is no election."""
 
@@ -559,6 +488,9 @@ CATEGORIES: dict[str, tuple[str, ...]] = {
 """Categories of messages, the most important first."""
 STATE_EVENT = "state_event"
 """The category of all other events."""
+ALL_KINDS = tuple(CATEGORIES)
+_ALWAYS_SHOWN = ("focus", STATE_EVENT)
+_SNAPSHOT_TYPES = frozenset[type[Event]](Snapshot.__subclasses__())
 _CATEGORY_OF = {kind: category for category, kinds in CATEGORIES.items() for kind in kinds}
 _INFERENCES = (ev.HostSeen, ev.Inferred)
 """Events that say what is known about a tapped system, and not what happened in it."""
@@ -582,35 +514,35 @@ def category_of(event: Event) -> str:
     return STATE_EVENT
 
 
-def heartbeat_positions(events: Sequence[Event]) -> set[int]:
-    """Return the indexes of the heartbeats in `events`. Appends without entries are also heartbeats, and so are acks
-    that confirm no new entry."""
-    positions: set[int] = set()
-    previous_acks: dict[tuple[str, str, str], tuple[int, int]] = {}
-    for position, event in enumerate(events):
+class _HeartbeatDetector:
+    """Recognises heartbeats among events in order. Appends without entries are also heartbeats, and so are acks that
+    confirm no new entry."""
+
+    def __init__(self) -> None:
+        self._previous_acks: dict[tuple[type[Event], str, str], tuple[int, int]] = {}
+
+    def is_heartbeat(self, event: Event) -> bool:
         if not isinstance(event, Message):
-            continue
-        is_empty_append = event.kind == "append" and not event.first and not event.pattern
-        if category_of(event) == "heartbeats" or is_empty_append:
-            positions.add(position)
-        elif event.kind == "ack" and not event.pattern:
-            link = (type(event).__name__, event.lane, event.peer)
-            if previous_acks.get(link) == (event.epoch, event.last):
-                positions.add(position)
-            previous_acks[link] = (event.epoch, event.last)
-    return positions
+            return False
+        if event.pattern or event.kind not in ("append", "ack"):
+            return category_of(event) == "heartbeats"
+        if event.kind == "append":
+            return not event.first
+        link = (type(event), event.lane, event.peer)
+        previous_ack = self._previous_acks.get(link)
+        self._previous_acks[link] = (event.epoch, event.last)
+        return previous_ack == (event.epoch, event.last)
 
 
-def count_by_kind(events: Iterable[Event]) -> dict[str, int]:
-    """Return the number of messages of each kind; a message recorded at both ends counts once."""
-    counts: dict[str, int] = {}
-    counted_ids: set[str] = set()
-    for event in events:
-        kind = event.kind if isinstance(event, Message) else str(event.__struct_config__.tag)
-        message_id = event.message if isinstance(event, Message) else ""
-        if message_id and message_id in counted_ids and not isinstance(event, Sent):
-            continue
-        counted_ids.add(message_id)
-        counts[kind] = counts.get(kind, 0) + 1
-    most_frequent_first = sorted(counts, key=lambda kind: (-counts[kind], kind))
-    return {kind: counts[kind] for kind in most_frequent_first}
+def heartbeat_positions(events: Sequence[Event]) -> set[int]:
+    """Return the indexes of the heartbeats in `events`."""
+    detector = _HeartbeatDetector()
+    return {position for position, event in enumerate(events) if detector.is_heartbeat(event)}
+
+
+def _count_by_kind(counts: Counter[str], event: Event, hop: Hop | None) -> None:
+    """Add an event to the number of its kind. A message that was recorded at both ends counts once."""
+    if hop is None or not hop.is_counted:
+        counts[event.kind if isinstance(event, Message) else str(event.__struct_config__.tag)] += 1
+    if hop is not None:
+        hop.is_counted = True

@@ -156,7 +156,10 @@ export class History {
     const forgotten = this.frames.splice(place, count);
     for (const frame of forgotten) if ("bytes" in frame) this.#packedBytes -= frame.bytes;
     const oldestTold = this.frames.find(({ told }) => told.length)?.told[0];
-    this.told.splice(0, oldestTold ? this.told.indexOf(oldestTold) : this.told.length);
+    const forgottenTold = this.told.splice(0, oldestTold ? this.told.indexOf(oldestTold) : this.told.length);
+    // The Election tab explains the latest election however long ago it was.
+    const storyTimes = this.stories.at(-1)?.times ?? [];
+    this.told.unshift(...forgottenTold.filter(({ event }) => storyTimes.includes(event.time)));
     this.kept.splice(place / KEEP_EVERY, count / KEEP_EVERY);
     this.rounds = this.rounds.filter(({ time }) => time >= this.first);
     this.cursor = { place: -1, state: NOTHING };
