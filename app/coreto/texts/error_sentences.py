@@ -264,11 +264,13 @@ SENTENCES = {
     ),
     # Outcomes
     "no_quorum": N_(
-        "The servers that can reach each other are not a majority, so nothing was stored: try again when more servers "
-        "are running."
+        "The servers that can reach each other are not a majority, so this attempt was not stored: try again when more "
+        "servers are running."
     ),
-    "no_coordinator": N_("The servers have no coordinator at the moment, and nothing was stored: try again shortly."),
-    "overloaded": N_("The servers are overloaded, and nothing was stored: wait a little and try again."),
+    "no_coordinator": N_(
+        "The servers have no coordinator at the moment, so this attempt was not stored: try again shortly."
+    ),
+    "overloaded": N_("The servers are overloaded, so this attempt was not stored: wait a little and try again."),
     "unknown": N_(
         "The servers did not confirm in time, so this may or may not have been stored. Look in the history before you "
         "send it again."

@@ -30,7 +30,7 @@ from coreto.core.deadlines import Deadlines
 from coreto.core.interfaces import SharedLog
 from coreto.core.server.pending_request import PendingRequest, RequestState
 from coreto.core.server.read_queue import WAIT_SECONDS_MAX, ReadQueue
-from coreto.core.server.uncertain_writes import UncertainWrites
+from coreto.core.server.uncertain_writes import UnappliedIds, UncertainWrites
 from coreto.core.server.write_admission import WriteAdmission
 from coreto.core.settings import BATCH_ENTRIES_MAX, REQUESTS_HELD_MAX
 from coreto.wire.log import Command, Epoch, ModerateCommand, RequestKey
@@ -78,6 +78,7 @@ class RequestTable:
         self._uncertain_writes = UncertainWrites()
         """The keys of the writes that we have proposed or forwarded, and that may still be committed. `_fail` gives no
         definite refusal for these."""
+        self._unapplied_ids = UnappliedIds(context.log)
         self._pending: dict[int, PendingRequest] = {}
         """All requests, by number. Each is also in one of the next six collections."""
         self.read_queue = ReadQueue(chat.tables.work)
@@ -321,6 +322,9 @@ class RequestTable:
         try:
             is_admitted = self._admission.admit(request, now)
         except RefusalError as refusal:
+            if self._has_unapplied_attempt(request):  # it was admitted before the teacher muted its author, say
+                self._fail(request, "unknown")
+                return
             # The client reads "refused". The broker gets the code "bad_request", which tells it that this copy is not
             # in the log, and that another server would refuse it too.
             self._reply(request, "bad_request", error_data("refused", refusal.rule, self._catalogue, **refusal.fields))
@@ -500,10 +504,18 @@ class RequestTable:
 
     def _fail(self, request: PendingRequest, code: str) -> None:
         """Answer a request with an error."""
-        if code in DEFINITE_REFUSALS and request.incoming.is_write and self._uncertain_writes.may_commit(request.key):
-            code = "unknown"  # another copy of the write may still be committed
+        if code in DEFINITE_REFUSALS and request.incoming.is_write and self._may_commit_otherwise(request):
+            code = "unknown"
         client_code = "unknown" if code == LOST_SESSION else code
         self._reply(request, code, error_data(client_code, client_code, self._catalogue))
+
+    def _may_commit_otherwise(self, request: PendingRequest) -> bool:
+        """Whether another copy of a write, or the client's earlier attempt, may still be committed."""
+        return self._uncertain_writes.may_commit(request.key) or self._has_unapplied_attempt(request)
+
+    def _has_unapplied_attempt(self, request: PendingRequest) -> bool:
+        incoming = request.incoming
+        return bool(incoming.id) and self._unapplied_ids.has(incoming.service, incoming.id, self._chat.applied)
 
     def _reply(self, request: PendingRequest, code: str, data: dict[str, Any] | bytes, index: int = 0) -> None:
         """Answer a request and forget it. If `data` is bytes, it is the coordinator's reply, and is sent unchanged."""

@@ -2,6 +2,7 @@
 
 import { randomName } from "../base/link.js";
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
+import { UNCERTAIN } from "../model/facts.js";
 
 /** @typedef {import("./types.js").Unsent} Unsent */
 
@@ -18,7 +19,7 @@ export class Outbox {
     /** @type {Unsent[]} */
     const kept = JSON.parse(keptInTab("outbox") || "[]");
     /** After a reload, nobody knows what became of a message that was waiting. @type {Unsent[]} */
-    this.all = kept.map((one) => (one.state === "waiting" ? { ...one, state: "failed", failure: { code: "unknown" } } : one));
+    this.all = kept.map((one) => (one.state === "waiting" ? { ...one, state: "failed", failure: { code: "unknown" }, mayBeStored: true } : one));
   }
 
   get isFull() {
@@ -40,6 +41,8 @@ export class Outbox {
     const answer = this.#queue.then(async () => {
       const failure = await this.deliver(unsent);
       Object.assign(unsent, failure.error ? { state: "failed", failure } : { state: "stored" });
+      // A later refusal speaks only of its own attempt, so it does not take this back.
+      if (UNCERTAIN.includes(failure.code ?? "")) unsent.mayBeStored = true;
       this.#save();
       return failure;
     });

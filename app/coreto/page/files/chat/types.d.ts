@@ -41,6 +41,8 @@ export interface Unsent {
   after: number;
   state: "waiting" | "stored" | "failed";
   failure?: Failure;
+  /** Whether an attempt has ended without an answer, so that the servers may still store it. */
+  mayBeStored?: boolean;
   /** Whether the user wants it sent although the receiver's name may have changed hands. */
   isConfirmed?: boolean;
   /** The log index, once it is stored. */
