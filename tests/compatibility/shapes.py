@@ -10,7 +10,7 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.cli.about.version import formats
+from coreto.cli.about.version import FORMATS
 from coreto.journal.events import AnyEvent
 from coreto.journal.file import Header
 from coreto.journal.routine_packing import Routine
@@ -84,7 +84,7 @@ SHAPES = {
 
 
 def record_of(name):
-    return FOLDER / f"{name}-{formats()[name]}.txt"
+    return FOLDER / f"{name}-{FORMATS[name]}.txt"
 
 
 def shape_of(name):

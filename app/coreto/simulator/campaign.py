@@ -10,8 +10,9 @@ import os
 import signal
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ProcessPoolExecutor, as_completed
+from concurrent.futures import FIRST_COMPLETED, ProcessPoolExecutor, wait
 from contextlib import contextmanager
+from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -55,22 +56,26 @@ class Campaign(msgspec.Struct, frozen=True):
 def run_seeds(campaign: Campaign, sink: Sink | None = None) -> Iterator[SeedReport]:
     """Run all seeds, and yield each report as soon as its run finishes. `sink` receives the journal."""
     seeds = range(campaign.first, campaign.last + 1)
-    tasks = [Task(seed, campaign.servers, campaign.determinism) for seed in seeds]
+    tasks = (Task(seed, campaign.servers, campaign.determinism) for seed in seeds)
     if campaign.jobs == 1 or sink is not None:
         yield from (_run_task(task, sink) for task in tasks)
         return
     yield from _in_processes(tasks, campaign.jobs)
 
 
-def _in_processes(tasks: Sequence[Task], jobs: int) -> Iterator[SeedReport]:
+def _in_processes(tasks: Iterator[Task], jobs: int) -> Iterator[SeedReport]:
     context = multiprocessing.get_context("spawn")
     with (
         _safe_path(),
         ProcessPoolExecutor(jobs, mp_context=context, initializer=_leave_interrupts_to_the_parent) as pool,
     ):
         try:
-            for future in as_completed([pool.submit(_run_task, task) for task in tasks]):
-                yield future.result()
+            # A range may have millions of seeds, so only the next few are submitted.
+            running = {pool.submit(_run_task, task) for task in islice(tasks, 2 * jobs)}
+            while running:
+                finished, running = wait(running, return_when=FIRST_COMPLETED)
+                running |= {pool.submit(_run_task, task) for task in islice(tasks, len(finished))}
+                yield from (future.result() for future in finished)
         except BaseException:
             # After an error or Ctrl-C, end the running seeds, because nobody needs their results. But wait for the
             # pool's own thread: otherwise Python would try to wake that thread as it exits, which fails if the thread

@@ -32,6 +32,8 @@ from coreto.texts.user_text import as_typed, read_file
 
 EXPECT = "expect"
 """The command that checks a condition."""
+ENTRIES_SHOWN_MAX = 40
+"""Each step shows the logs. If it showed long ones whole, the output would grow with the square of the script."""
 SCRIPT_BYTES_MAX = 1_000_000
 """Maximum size of a script."""
 TRANSLATION_PREFIX = "pt:"
@@ -61,12 +63,14 @@ class ServerView(msgspec.Struct, frozen=True):
     promised: str
     """The highest epoch that the server has promised to follow, such as `2.s1`."""
     entries: tuple[tuple[str, str], ...]
-    """The epoch and a short description of each log entry."""
+    """The epoch and a short description of each of the latest log entries."""
     commit: int
     disk: int
     """Number of entries on its disk."""
     is_writing: bool = False
     """Whether it waits for a write to reach its disk."""
+    first: int = 1
+    """The index of the first of `entries`."""
 
 
 class Message(msgspec.Struct, frozen=True):
@@ -256,14 +260,11 @@ class Game:
         self.lesson = lesson
         self.lacks_rule = lacks_rule
         self.steps: list[Step] = []
+        self.position = 0
+        """Number of lesson commands executed so far."""
         self._played_parts: list[Part] = []
         self._events: list[Event] = []
         self._run = Run(self._events.append)
-
-    @property
-    def position(self) -> int:
-        """Number of lesson commands executed so far."""
-        return sum(part in self.lesson.parts for part in self._played_parts)
 
     @property
     def is_over(self) -> bool:
@@ -309,6 +310,7 @@ class Game:
             raise PlayError(Line(N_("The script begins here.")))
         kept_parts = self._played_parts[:-1]
         self.steps = []
+        self.position = 0
         self._played_parts = []
         self._run = Run(self._events.append)
         for part in kept_parts:
@@ -317,6 +319,8 @@ class Game:
     def _play_and_record(self, part: Part) -> Step:
         with without(self.lesson.removal) if self.lacks_rule else nullcontext():
             step = self._play(part)
+        if self.position < len(self.lesson.parts) and part is self.lesson.parts[self.position]:
+            self.position += 1
         self._played_parts.append(part)
         self.steps.append(step)
         return step
@@ -374,8 +378,10 @@ def _server_view(server: Server) -> ServerView:
     if server.node is None:
         return ServerView(server.name, role_text(server), promised="", entries=(), commit=0, disk=last_index_on_disk)
     log, replica = server.node.log, server.node.replica
+    first = max(1, log.last.index - ENTRIES_SHOWN_MAX + 1)
     entries = [
-        (epoch_text(log.position_at(index).epoch), entry_text(entry)) for index, entry in log.entries(1, log.last.index)
+        (epoch_text(log.position_at(index).epoch), entry_text(entry))
+        for index, entry in log.entries(first, log.last.index)
     ]
     return ServerView(
         server.name,
@@ -385,4 +391,5 @@ def _server_view(server: Server) -> ServerView:
         replica.commit_index,
         last_index_on_disk,
         server.has_unsynced,
+        first,
     )

@@ -23,7 +23,7 @@ def indexing(segment, step):
 def chat_server(request, monkeypatch):
     if request.param == "from the log":
         return ChatServer()
-    monkeypatch.setattr(search, "FEW_MATCHES", 1)
+    monkeypatch.setattr(search, "REJECTED_MAX", 0)
     return indexing(SEGMENT, SEGMENT) if request.param == "from stored segments" else indexing(1000, 1)
 
 
@@ -177,7 +177,8 @@ def test_search_reads_only_matching_entries(text, query, expected, monkeypatch):
     monkeypatch.setattr(
         search, "searchable_text", lambda entry: read.append(entry.body.text) or word_index.searchable_text(entry)
     )
-    assert [message for _place, message in found(chat_server, text, **query)] == read == expected
+    assert [message for _place, message in found(chat_server, text, **query)] == expected
+    assert len(read) <= len(expected) + 2, "each of the two segments tests its heads after one rejected match"
 
 
 @pytest.mark.parametrize("damage", [None, (b"\x91", 0), (b"\x90", 0), (7, 0)])
@@ -229,7 +230,7 @@ def test_search_finds_messages_that_a_hidden_user_sent_after_being_unmuted(chat_
 @pytest.mark.parametrize("common_from", [2, 512], ids=["bits", "lists"])
 def test_search_indexing_resumes_a_partial_segment_after_a_restart(monkeypatch, common_from):
     monkeypatch.setattr(word_index, "COMMON_FROM", common_from)
-    monkeypatch.setattr(search, "FEW_MATCHES", 1)
+    monkeypatch.setattr(search, "REJECTED_MAX", 0)
     chat_server = indexing(1000, 1)
     for number in range(6):
         chat_server.publish(f"before {number}")
@@ -248,6 +249,22 @@ def test_search_indexing_resumes_a_partial_segment_after_a_restart(monkeypatch, 
     ]
     assert found(chat_server, "3") == [("geral", "before 3"), ("geral", "after 3")]
     assert len(found(chat_server, "before")) == 6
+
+
+@pytest.mark.parametrize(("place", "count", "has_tested_heads"), [("geral", 20, False), ("other", 1, True)])
+def test_search_tests_authors_and_channels_only_after_it_has_rejected_matches(
+    monkeypatch, place, count, has_tested_heads
+):
+    chat_server = indexing(1000, 1)
+    chat_server.send("channel", channel="other")
+    chat_server.publish("word", "other")
+    for _number in range(20):
+        chat_server.publish("word")
+    tested = []
+    with_head = word_index.GrowingSegment.with_head
+    monkeypatch.setattr(word_index.GrowingSegment, "with_head", lambda *args: tested.append(1) or with_head(*args))
+    assert len(found(chat_server, "word", places=[place])) == count
+    assert bool(tested) == has_tested_heads
 
 
 def test_search_finds_all_messages_after_a_restart_with_a_corrupt_index_segment():

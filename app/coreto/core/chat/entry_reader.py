@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from coreto.core.chat.work import BATCH_COST, ITEM_COST, PREFETCH_COST, WorkMeter
+import msgspec
+
+from coreto.core.chat.work import BATCH_COST, ITEM_COST, PREFETCH_COST, SKIP_COST, WorkMeter
 from coreto.core.consensus.log import ReplicatedLog
-from coreto.wire.log import Entry
+from coreto.wire.log import Entry, decode_entry
 
 PREFETCH_MAX = 128
 
@@ -18,14 +20,19 @@ class EntryReader:
     def __init__(self, log: ReplicatedLog, work: WorkMeter) -> None:
         self._log = log
         self._work = work
-        self._batch: dict[int, Entry] = {}
-        """The latest batch, which often has the next entry too."""
+        self._first = 0
+        self._batch: list[msgspec.Raw] = []
+        """The entries of the latest batch, which often has the next entry too, and begins at index `_first`. They stay
+        encoded, because a search or a count of unread messages needs few of them."""
 
     def entry(self, index: int) -> Entry:
-        if index not in self._batch:
-            self._batch = self._log.entries_in_batch_of(index)
-            self._work.seconds += BATCH_COST + ITEM_COST * len(self._batch)
-        return self._batch[index]
+        if not 0 <= index - self._first < len(self._batch):
+            batch = self._log.batch_at(index)
+            assert batch is not None, index
+            self._first, self._batch = batch.first, batch.encoded_entries()
+            self._work.seconds += BATCH_COST + SKIP_COST * len(self._batch)
+        self._work.seconds += ITEM_COST
+        return decode_entry(self._batch[index - self._first])
 
     def entries(self, indexes: Sequence[int]) -> Iterator[tuple[int, Entry]]:
         """Yield each index with its entry.

@@ -39,9 +39,10 @@ WORK_MAX = 16_000_000
 words."""
 LOG_ENTRIES = 256
 """Entries that are read from the log at once, where there is no segment."""
-FEW_MATCHES = 8
-"""If a segment has more matches than this, they are first filtered by their heads, which removes other conversations
-and hidden users. For fewer matches, it is cheaper to read them from the log."""
+HEADS_PER_MATCH = 30
+"""Reading one match from the log takes about as long as testing this many heads."""
+REJECTED_MAX = 100
+"""Far fewer matches than one request has the work to read."""
 _SECONDS_PER_WORK = 1.25e-9
 _BLOCK_ITEM_BYTES = 120
 """The memory that each message in a `ScannedBlock` needs in addition to its words."""
@@ -82,6 +83,7 @@ class _Search:
         self._cache = chat.messages
         self._channels_by_old_name: dict[str, list[str]] = {}
         self._renamed_channels_cache: list[str] | None = None
+        self._rejected_count = 0
         self._reader = EntryReader(log, self._meter)
 
     def matches(self) -> Iterator[dict[str, Any]]:
@@ -100,7 +102,9 @@ class _Search:
             for index, entry in candidates:
                 self.before = index
                 message = self._matching_message(index, entry)
-                if message is not None:
+                if message is None:
+                    self._rejected_count += 1
+                else:
                     yield message
                 if self._meter.seconds > self._work_limit:
                     return
@@ -148,14 +152,29 @@ class _Search:
             # Skipping a word only leaves more candidates: `_matching_message` tests all words again.
             if bitmap and segment.work - work_at_start < WORK_MAX:
                 bitmap &= segment.with_word(word)
-        if bitmap.bit_count() > FEW_MATCHES:
-            bitmap &= segment.with_head(lambda head: self._may_show(Head.decode(head), segment))
         self._meter.seconds += (segment.work - work_at_start) * _SECONDS_PER_WORK
+        # Matches in other conversations, or by hidden users, can be removed all at once by their heads. But a large
+        # class has tens of thousands of heads, and usually most matches are shown. So test the heads only once the
+        # rejected matches have cost as much as that, or would use up a request's work.
+        rejected_at_start = self._rejected_count
+        is_filtered = False
         while bitmap:
+            rejected_count = self._rejected_count - rejected_at_start
+            is_worth_it = rejected_count >= min(segment.head_count / HEADS_PER_MATCH, REJECTED_MAX)
+            if not is_filtered and is_worth_it and bitmap.bit_count() * HEADS_PER_MATCH > segment.head_count:
+                bitmap &= self._with_shown_heads(segment)
+                is_filtered = True
+                continue
             highest_bit = bitmap.bit_length() - 1
             bitmap ^= 1 << highest_bit
             index = segment.first + highest_bit
             yield index, self._entry_at(index)
+
+    def _with_shown_heads(self, segment: Segment) -> int:
+        work_at_start = segment.work
+        bitmap = segment.with_head(lambda head: self._may_show(Head.decode(head), segment))
+        self._meter.seconds += (segment.work - work_at_start) * _SECONDS_PER_WORK
+        return bitmap
 
     def _may_show(self, head: Head, segment: Segment) -> bool:
         """Whether some messages with this head in a segment may be in the result."""

@@ -26,6 +26,7 @@ import zlib
 from array import array
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
+from functools import cached_property
 from math import inf
 from typing import NamedTuple, Protocol, cast
 
@@ -137,6 +138,10 @@ class Segment(Protocol):
     """An estimate of the processor time that the calls so far have taken. Its unit is the time to scan one byte of a
     vocabulary. `search` stops when it has used too much."""
 
+    @property
+    def head_count(self) -> int:
+        """The number of different heads, each of which `with_head` tests."""
+
     def with_word(self, part: bytes) -> int:
         """Return the bitmap of the entries that have a word which contains `part`."""
 
@@ -167,6 +172,10 @@ class GrowingSegment:
         memory = self.size + TERM_BYTES * (len(self._words) + len(self._heads))
         entry_count = self.last - self.first + 1
         return entry_count >= self._entries_max or memory >= MEMORY_MAX or self._letter_count >= LETTERS_MAX
+
+    @property
+    def head_count(self) -> int:
+        return len(self._heads)
 
     def add(self, text: SearchableText | None) -> None:
         """Add the next entry of the log."""
@@ -239,6 +248,10 @@ class StoredSegment:
         self._tables = tables
         self._words = words
         self._heads = heads
+
+    @cached_property
+    def head_count(self) -> int:
+        return self._heads.count(_TERM_SEPARATOR) + self._heads.count(_PAGE_SEPARATOR) + 1
 
     def with_word(self, part: bytes) -> int:
         words = self._words

@@ -19,6 +19,8 @@ PREFETCH_COST = 8e-6
 """The same if one query fetches many."""
 ITEM_COST = 0.5e-6
 """Decoding a log entry, or examining an item that is already in memory."""
+SKIP_COST = 0.1e-6
+"""Finding the end of a log entry without decoding it."""
 CHARACTER_COST = 0.1e-6
 """Removing case and accents from a text, per character."""
 

@@ -158,7 +158,7 @@ class ReplicatedLog:
         first entry."""
         if index == self.last.index:
             return self.last
-        batch = self._batch_at(index)
+        batch = self.batch_at(index)
         return Position(batch.epoch if batch else EPOCH_ZERO, index)
 
     def matches(self, position: Position) -> bool:
@@ -167,14 +167,14 @@ class ReplicatedLog:
 
     def batch_start(self, index: int) -> int:
         """Return the first index of the batch that contains `index`, or 1 if the log has no such entry."""
-        batch = self._batch_at(index)
+        batch = self.batch_at(index)
         return batch.first if batch else 1
 
     def chain_at(self, index: int) -> int:
         """Return the chain hash that covers the log up to this index."""
         if index == self.last.index:
             return self.chain
-        batch = self._batch_at(index)
+        batch = self.batch_at(index)
         if batch is None:
             return 0
         if index == batch.last:
@@ -183,12 +183,12 @@ class ReplicatedLog:
         return chain_at(batch, index, chain_before=self.chain_at(batch.first - 1))
 
     def entry(self, index: int) -> Entry | None:
-        batch = self._batch_at(index)
+        batch = self.batch_at(index)
         return batch.entries()[index - batch.first] if batch else None
 
     def entries_in_batch_of(self, index: int) -> dict[int, Entry]:
         """Return the entries of the batch that contains `index`, as a dict from index to entry."""
-        batch = self._batch_at(index)
+        batch = self.batch_at(index)
         return dict(enumerate(batch.entries(), batch.first)) if batch else {}
 
     def prefetch(self, indexes: Sequence[int]) -> dict[int, Entry]:
@@ -196,7 +196,7 @@ class ReplicatedLog:
         end = min([self.durable_index + 1, *self._window_starts[:1]])
         on_disk = [index for index in indexes if index < end]
         batches = self._stored_log.single_entry_batches(on_disk) if on_disk else []
-        in_window = (self._batch_at(index) for index in indexes if index >= end)
+        in_window = (self.batch_at(index) for index in indexes if index >= end)
         batches += [batch for batch in in_window if batch is not None and batch.count == 1]
         return {batch.first: batch.entries()[0] for batch in batches}
 
@@ -204,7 +204,7 @@ class ReplicatedLog:
         """Yield the entries from index `first` to index `last`, each with its index."""
         index = first
         while index <= last:
-            batch = self._batch_at(index)
+            batch = self.batch_at(index)
             assert batch is not None, index
             entries_in_range = batch.entries()[index - batch.first : last + 1 - batch.first]
             yield from enumerate(entries_in_range, index)
@@ -235,13 +235,13 @@ class ReplicatedLog:
 
     def _batch_from(self, first: int, upto: int) -> Batch:
         """Return the batch that contains the index `first`, without its entries before `first` and after `upto`."""
-        batch = self._batch_at(first)
+        batch = self.batch_at(first)
         assert batch is not None, first
         if first == batch.first and upto >= batch.last:
             return batch
         return slice_batch(batch, first, min(upto, batch.last), self.chain_at(first - 1))
 
-    def _batch_at(self, index: int) -> Batch | None:
+    def batch_at(self, index: int) -> Batch | None:
         """Return the batch that contains `index`, from the window or else from disk."""
         if self._window_starts and index >= self._window_starts[0]:
             batch = self._window[bisect_right(self._window_starts, index) - 1]
