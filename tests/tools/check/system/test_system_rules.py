@@ -28,7 +28,6 @@ further = pytest.mark.nightly(
         pytest.param("portuguese iso-times rank-0 lowest-wins gzip slow-start", {}, marks=further),
         pytest.param("protobuf ticks-on-receipt base64", {}, marks=further),
         pytest.param("ids one-text one-volume", {}, marks=further),
-        pytest.param("polls", {"servers": 3, "part": 4}, marks=further),
         ("envelope", OLD),
         ("envelope json no-clock no-reference", OLD | {"part": 2}),
         ("no-proxy no-reference no-clock", {"part": 1}),
@@ -107,6 +106,7 @@ def test_delegating_elections_to_the_reference_fails_the_sync_election_and_annou
     ("habits", "how", "expected"),
     [
         ("no-catch-up", {}, {"P32": "fragile"}),
+        pytest.param("polls", {"servers": 3, "part": 4}, {"P27": "no verdict"}, marks=further),
         pytest.param("no-catch-up one-volume", {}, {"P32": "fragile"}, marks=further),
         ("no-volume", {"part": 1}, {"P11": "fragile"}),
         ("encrypts", {"part": 2}, dict.fromkeys(("P11", "P12", "P20"), "no verdict")),
