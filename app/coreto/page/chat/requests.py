@@ -163,14 +163,21 @@ class HistoryRequest(ChatRequest):
     unread_after: Index | None = None
     """The user's read position. If the first unread message is before the latest page, the answer is the page that has
     that message, and says `has_newer`."""
+    unread: Index = 0
+    """The unread messages that the browser knows of. With more than a page, the latest page isn't read in vain."""
     ignored: Annotated[list[str], msgspec.Meta(max_length=IGNORED_MAX)] = []
     """The users whose messages don't count as unread."""
 
 
 def read_history(tab: TabSession, request: HistoryRequest) -> JsonObject:
-    page = _read_page(tab, request, {"before": request.before, "after": request.after})
+    read_page = partial(_read_page, tab, request, {"before": request.before, "after": request.after})
     read_until = request.unread_after
-    if read_until is None or not page["more"] or page["messages"][0]["index"] <= read_until:
+    if read_until is None:
+        return read_page()
+    if request.unread > PAGE_MESSAGES:
+        return _first_unread_page(tab, request, read_until) or read_page()
+    page = read_page()
+    if not page["more"] or page["messages"][0]["index"] <= read_until:
         return page
     return _first_unread_page(tab, request, read_until) or page
 
