@@ -118,9 +118,11 @@ def test_unspecified_or_unobservable_behaviour_does_not_fail(habits, how, expect
 
 
 @further
-def test_clock_sync_that_starts_only_after_a_failover_needs_a_second_test_to_pass():
+def test_clock_sync_that_starts_only_after_a_failover_is_seen_only_by_a_second_test():
     record = recorded("late-sync", part=4)
-    assert results_by_rule(judge(record))["P27"] == "ok"
+    (verdict,) = (one for one in judge(record).verdicts if one.rule == "P27")
+    # After the final restart it asks nobody again, so the checker can't shift the time.
+    assert (verdict.result, verdict.cause.partition(".")[0]) == ("no verdict", "Time requests: 4")
     first_try = msgspec.structs.replace(record, actions=record.actions[:2])
     verdict = next(one for one in judge(first_try).verdicts if one.rule == "P27")
     assert (verdict.result, "only asked for the time after" in verdict.cause) == ("no verdict", True)
@@ -170,10 +172,10 @@ def test_failed_clock_sync_verdict_lists_the_servers_that_claimed_to_be_coordina
 
 
 @further
-def test_slow_container_engine_does_not_change_any_verdict():
+def test_slow_container_engine_only_leaves_open_the_step_that_it_had_no_time_for():
     record = recorded("no-catch-up busy-engine")
     assert record.disk_scans[-1].time - record.actions[0].time > SECONDS_MAX
-    assert not_ok(record) == not_ok(recorded("no-catch-up"))
+    assert not_ok(record) == not_ok(recorded("no-catch-up")) | {"P27": "no verdict"}
 
 
 def test_blocked_rule_points_to_its_root_cause_even_if_that_rule_has_a_higher_number():
