@@ -110,6 +110,15 @@ jobs:
       - name: Draft the release
         run: |
           python3 build/release.py --notes --downloads dist >notes.md
+          # A rerun gets here again, and GitHub allows several drafts for one tag. A rebuilt program has a new name, so the
+          # draft is replaced as a whole. A published release is never touched.
+          if is_draft=$(gh release view "$GITHUB_REF_NAME" --json isDraft --jq .isDraft); then
+            if [ "$is_draft" = false ]; then
+              echo "$GITHUB_REF_NAME is already published." >&2
+              exit 1
+            fi
+            gh release delete "$GITHUB_REF_NAME" --yes
+          fi
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" --notes-file notes.md dist/*
         env:
           GH_TOKEN: ${{ github.token }}

@@ -133,6 +133,22 @@ def test_publishing_step_drafts_what_was_built_and_names_the_rest(failed, named,
     assert notes == f"{warning}- It sings.\n"
 
 
+@pytest.mark.skipif(os.name == "nt", reason="the step runs on Linux")
+@pytest.mark.parametrize(
+    ("view", "commands", "status"),
+    [("exit 1", "view create", 0), ("echo true", "view delete create", 0), ("echo false", "view", 1)],
+    ids=["first run", "draft exists", "published"],
+)
+def test_publishing_step_replaces_a_draft_but_not_a_published_release(view, commands, status, tmp_path):
+    stand_in = f'#!/bin/sh\necho "$2" >>called\nif [ "$2" = view ]; then {view}; fi\n'
+    write(tmp_path, {"bin/gh": stand_in, "bin/python3": "#!/bin/sh\n"})
+    for program in (tmp_path / "bin").iterdir():
+        program.chmod(0o755)
+    variables = {"PATH": f"{tmp_path / 'bin'}:{os.defpath}", "GITHUB_REF_NAME": "v1.2.0"}
+    step = subprocess.run(["sh", "-ec", JOBS["publish"]["steps"][-1]["run"]], cwd=tmp_path, env=variables, check=False)
+    assert (step.returncode, (tmp_path / "called").read_text().split()) == (status, commands.split())
+
+
 def test_program_that_fails_its_trial_is_left_out_and_the_other_is_kept(tmp_path, monkeypatch):
     def build(folder):
         write(folder, dict.fromkeys(("a.zip", "a.zip.sha256", "b", "b.sha256"), ""))
