@@ -1,0 +1,79 @@
+"""The replies of a worker, and how they travel: pickled, as lines that begin with `REPLY_MARK`.
+
+The student's code runs in the worker, so it can write such a line too. Unpickling calls whatever the line names, and
+the parent is outside the sandbox. So a reply may name only the records and the pure computations of the simulator.
+"""
+
+from __future__ import annotations
+
+import base64
+import io
+import pickle
+from enum import EnumType
+from typing import IO, NamedTuple
+
+from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.trace import Failure
+
+REPLY_MARK = b"reply "
+_PURE_MODULES = tuple(
+    f"coreto.exercises.{name}" for name in ("trace", "catalogue", "shrinking", "planning.", "judges.")
+)
+_PLAIN_VALUES = ("range", "complex", "set", "frozenset")
+
+
+class Refused(NamedTuple):
+    """The reply of a task that raised `FailureError`."""
+
+    failure: Failure
+
+
+class Stopped(NamedTuple):
+    """The last reply of a worker that exceeded its time or memory limit.
+
+    With the schedule and the handler call's number, another worker can replay the run up to that call.
+    """
+
+    failure: Failure
+    schedule: Schedule | None = None
+    call_count: int = 0
+
+
+class Crashed(NamedTuple):
+    """The last reply of a worker in which Coreto's own code has failed."""
+
+    stack: str
+
+
+class _ReplyUnpickler(pickle.Unpickler):
+    def find_class(self, module: str, name: str) -> object:
+        if (module, name) == ("builtins", "getattr"):  # early releases of Python 3.11 pickle an enum member with it
+            return _enum_member
+        if module == "builtins":
+            is_allowed = name in _PLAIN_VALUES
+        elif module == __name__:
+            is_allowed = name in (Refused.__name__, Stopped.__name__, Crashed.__name__)
+        else:
+            is_allowed = module.startswith(_PURE_MODULES) and "." not in name
+        # A module's attributes include whatever it has imported, so the object must also be defined there.
+        if is_allowed and getattr(found := super().find_class(module, name), "__module__", None) == module:
+            return found
+        raise pickle.UnpicklingError(f"a reply may not contain {module}.{name}")
+
+
+def _enum_member(enum: object, name: str) -> object:
+    if not isinstance(enum, EnumType):
+        raise pickle.UnpicklingError(f"a reply may not read the attribute {name}")
+    return enum[name]
+
+
+def write_reply(replies: IO[bytes], reply: object) -> None:
+    replies.write(b"\n" + REPLY_MARK + base64.b64encode(pickle.dumps(reply)) + b"\n")
+    replies.flush()
+
+
+def read_reply(line: bytes) -> object:
+    try:
+        return _ReplyUnpickler(io.BytesIO(base64.b64decode(line.removeprefix(REPLY_MARK)))).load()
+    except Exception as error:  # a malformed pickle can raise almost any exception
+        return Crashed(f"{type(error).__name__}: {error}")
