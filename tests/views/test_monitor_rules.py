@@ -19,9 +19,9 @@ from coreto.journal.traffic_events import Sent
 from coreto.views.monitor import AcknowledgedRule, OffsetRule
 
 
-def compared(number, s1, s3=0.0, *, time, own_error=1e-9):
+def compared(number, s1, s3=0.0, *, time):
     """A round in which s3 coordinates, s1 is ahead of it by this much, and both get a correction."""
-    rows = (ClockReading("s3", 0.0, 0.0, own_error, s3), ClockReading("s1", s1, 0.002, 0.002, -s1))
+    rows = (ClockReading("s3", 0.0, 0.0, 1e-9, s3), ClockReading("s1", s1, 0.002, 0.002, -s1))
     return ClockRound(role="server", name="s3", epoch=1, round=number, agreed=True, clocks=rows, time=time)
 
 
@@ -167,13 +167,3 @@ def test_monitor_allows_a_former_coordinator_to_answer_with_entries_of_later_epo
     rule = AcknowledgedRule()
     events = [FIRST, end, established("s2", clock=40), answered("s1", clock=900)]
     assert [violation for event in events for violation in rule.check(event)] == []
-
-
-@pytest.mark.parametrize(
-    ("own_error", "offset", "is_broken"), [(1e-9, 0.03, True), (0.0, 0.03, False), (0.0, 0.07, True)]
-)
-def test_monitor_adds_a_clock_resolution_tolerance_only_for_coordinators_of_older_versions(
-    own_error, offset, is_broken
-):
-    rounds = [compared(1, 0.0, time=1.0, own_error=own_error), compared(2, offset, time=6.0, own_error=own_error)]
-    assert bool(broken(rounds)) == is_broken

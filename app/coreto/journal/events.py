@@ -192,7 +192,7 @@ class Halted(Event, frozen=True, kw_only=True, tag="halted"):
     """Reports that a role stopped itself, because it could have harmed the other roles.
 
     `reason` is the key of a translated sentence (see `texts.error_sentences`), and `fields` are the values for its
-    placeholders. In older journals, `reason` is the complete sentence.
+    placeholders. A `reason` that is no key is shown as it is.
     """
 
     name: str

@@ -170,7 +170,7 @@ _LOCATIONS = {
     "unheard": (N_("Its {socket} socket had no subscription for that topic at that moment."),),
 }
 """A further sentence that says where the messages were dropped. It is chosen as in `_FIXES`, so it is left out for
-findings from older journals, which lack its values."""
+a finding that lacks its values."""
 _FIXES = {
     "no_delimiter": (
         N_(

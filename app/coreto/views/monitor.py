@@ -16,7 +16,6 @@ from typing import Protocol
 import msgspec
 
 from coreto.core.application_clock import PPM
-from coreto.core.clocks.clock_poll import UNKNOWN_RESOLUTION
 from coreto.journal.entry_lookup import is_acknowledgement
 from coreto.journal.event import Event, incarnation_of
 from coreto.journal.event_sentences import INVARIANTS, SIMULATED, sentence_for_code
@@ -322,9 +321,8 @@ class OffsetRule:
         """After a clock round, compare the measured offsets with the error bounds from the previous clock round."""
         match event:
             case ClockRound():
-                clock_round = _with_steps_in_errors(event)
-                yield from self._compare_with_bounds(clock_round)
-                finished_round = _finished_round(clock_round, self._changed_since_read(event))
+                yield from self._compare_with_bounds(event)
+                finished_round = _finished_round(event, self._changed_since_read(event))
                 self._rounds = {(event.name, event.epoch): finished_round}
                 self._resume_checks(event.epoch, event.round)
             case ClockCorrected(name=name, epoch=epoch, round=number):
@@ -390,21 +388,6 @@ class OffsetRule:
                 clock_round.pending_errors.clear()
             clock_round.errors.pop(name, None)
             clock_round.pending_errors.pop(name, None)
-
-
-def _with_steps_in_errors(event: ClockRound) -> ClockRound:
-    """Return the round with errors that include the resolution of the clocks (the size of one tick).
-
-    A coordinator before release 0.8 leaves the resolution out. Its rounds are recognised by an error of 0 for its own
-    clock.
-    """
-    if any(reading.name == event.name and reading.error for reading in event.clocks):
-        return event
-    readings = tuple(
-        msgspec.structs.replace(reading, error=reading.error + UNKNOWN_RESOLUTION) if reading.error else reading
-        for reading in event.clocks
-    )
-    return msgspec.structs.replace(event, clocks=readings)
 
 
 def _finished_round(event: ClockRound, changed: Collection[str]) -> _FinishedRound:

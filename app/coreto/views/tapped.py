@@ -30,8 +30,7 @@ _CATEGORY_PATTERNS = {
     "clocks": re.compile(r"(?i)clock|rel[oó]gio|berkeley"),
     "members": re.compile(r"(?i)rank|^(un)?subscribe$|^cancel$"),
 }
-"""Guesses the category of a message that has no `act` from its kind or topic. In a journal of version 2, no message
-has an `act`."""
+"""Guesses the category of a message that has no `act` from its kind or topic."""
 
 
 def category_of_tapped_message(message: Message) -> str:

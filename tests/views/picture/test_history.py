@@ -3,9 +3,8 @@
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coreto.journal.events import Suspected
 from coreto.journal.traffic_events import Received, Sent
-from coreto.views.picture.causal_order import History, causal_order, with_textbook_clocks, without_decreasing_clocks
+from coreto.views.picture.causal_order import History, causal_order, with_textbook_clocks
 from coreto.views.picture.exports import with_vector_clocks
 from tests.support.journals import journals, received, sent
 
@@ -99,11 +98,3 @@ def test_textbook_lamport_clock_increases_with_every_event(events):
             last[event.lane] = event.clock
     for arrival, departure in history.send_position.items():
         assert history.events[departure].clock < history.events[arrival].clock
-
-
-def test_decreasing_lamport_timestamp_in_an_older_journal_is_hidden():
-    events = [
-        Suspected(role="server", lane="s1", id="s1:a:1", clock=clock, name="s1", suspect="s2", reason="silence")
-        for clock in (5, 4, 5, 6)
-    ]
-    assert [event.clock for event in without_decreasing_clocks(events)] == [5, 0, 5, 6]

@@ -20,7 +20,7 @@ from coreto.cli.tools.tap import journal_of
 from coreto.cli.viewing.journal_input import read_as_far_as_possible
 from coreto.journal.event import Event
 from coreto.journal.events_on_disk import between
-from coreto.journal.file import Header
+from coreto.journal.file import VERSION, Header
 from coreto.journal.merge import merge
 from coreto.journal.new_file import picture_path, write_new, write_new_parts
 from coreto.journal.tapped_events import is_tapped
@@ -106,7 +106,8 @@ def _read_all(
     if captures:
         headers_and_events.append(journal_of(captures, options))
     headers, journals = zip(*headers_and_events, strict=True)
-    return headers[0], merge(journals)
+    # Whatever version the files have, their events were upgraded while they were read.
+    return msgspec.structs.replace(headers[0], version=VERSION), merge(journals)
 
 
 def _read(path: Path, progress_line: CountingLine) -> tuple[Header, Sequence[Event]]:

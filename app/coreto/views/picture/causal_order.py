@@ -16,7 +16,7 @@ from heapq import heappop, heappush, heapreplace
 
 import msgspec
 
-from coreto.journal.event import Event, incarnation_of
+from coreto.journal.event import Event
 from coreto.journal.events_on_disk import blocks_of, late_message_ids
 from coreto.journal.traffic_events import Message, Received, Sent
 
@@ -179,15 +179,3 @@ def with_textbook_clocks(steps: Iterable[Step]) -> Iterator[Step]:
             yield msgspec.structs.replace(event, clock=clock, stamp=stamp), hop
         else:
             yield msgspec.structs.replace(event, clock=clock), hop
-
-
-def without_decreasing_clocks(events: Sequence[Event]) -> list[Event]:
-    """Remove each Lamport timestamp that is lower than an earlier one of the same role, unless the role restarted in
-    between. Older journals contain such values."""
-    highest_clock: dict[str, int] = {}
-    cleaned_events = []
-    for event in events:
-        has_decreased = event.clock < highest_clock.get(incarnation_of(event), 0)
-        cleaned_events.append(msgspec.structs.replace(event, clock=0) if has_decreased else event)
-        highest_clock[incarnation_of(event)] = max(event.clock, highest_clock.get(incarnation_of(event), 0))
-    return cleaned_events

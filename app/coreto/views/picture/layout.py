@@ -26,7 +26,7 @@ from coreto.journal.tapped_events import is_tapped
 from coreto.journal.traffic_events import Message, Received, Sent
 from coreto.texts import N_, _
 from coreto.views.event_descriptions import describe_event, label_of, message_label
-from coreto.views.picture.causal_order import History, without_decreasing_clocks
+from coreto.views.picture.causal_order import History
 from coreto.views.picture.event_selection import Selection, category_of
 from coreto.views.picture.faults import describe_group, faults_of, group_by_command
 from coreto.views.picture.model import Arrow, Band, Cell, Delivery, Dot, ElectionState, Notice, Picture, RoleSpan, Row
@@ -159,10 +159,6 @@ LANE_ORDER = {"reference": 0, "server": 1, "broker": 2, "clients": 3, "client": 
 
 def lay_out(selection: Selection, title: str) -> Picture:
     events = selection.history.events
-    # A tapped system keeps its Lamport timestamps: one that decreases is a mistake that its authors should see.
-    if not is_tapped(events):
-        events = tuple(without_decreasing_clocks(events))
-    selection = msgspec.structs.replace(selection, history=History(events, selection.history.send_position))
     lanes = _lanes(selection)
     rows = _RowAssigner(selection, {name: number for number, name in enumerate(lanes)})
     placed_events = rows.place_events()

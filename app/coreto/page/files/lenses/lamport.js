@@ -44,7 +44,7 @@ export function showLamport(rule, moves) {
 
 export const sandboxMoves = () => selection.moves;
 
-/** A script and an older journal do not tell what people did. */
+/** A script doesn't tell what people did, nor does a journal whose entries name no user. */
 const hasPeople = () =>
   !page.isScript && (page.isLive || app.player.history.writes.all.some(({ entry }) => entry.user));
 

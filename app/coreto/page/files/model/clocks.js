@@ -41,9 +41,7 @@ const averageOf = (clocks) => rounded(clocks.reduce((sum, { offset }) => sum + (
 export function roundOf(event) {
   /** @type {{ name: string, offset: number | null, round_trip: number | null, adjustment: number | null, left_out?: string }[]} */
   const rows = event.clocks;
-  const own = rows.find(({ name }) => name === event.name)?.adjustment ?? 0;
-  // An older journal has only the coordinator's clock after the round.
-  const reading = event.reading ?? (event.app ?? event.time) - (Math.abs(own) > STEP_SECONDS ? own : 0);
+  const { reading } = event;
   const measured = rows.map(({ name, offset: exact = null, round_trip: trip, adjustment = null, left_out: leftOut = "" }) => {
     const [offset, halfTrip] = [exact === null ? null : rounded(exact), rounded((trip ?? 0) / 2)];
     return { name, offset, halfTrip, reading: rounded(reading) + (offset ?? 0) + halfTrip, leftOut, correction: adjustment };

@@ -48,7 +48,7 @@ export class Store {
     this.byId = new Map();
     /** The first hops that each lens shows. @type {Record<Subject, Decoded[]>} */
     this.subjects = { election: [], time: [], rank: [], posts: [] };
-    /** Whether the journal says what messages are for; one of version 2 does not. */
+    /** Whether the journal says what any message is for. */
     this.hasActs = false;
     /** How many messages of each sort were taken. Only `messages` counts every hop, as `coreto tap` does. */
     this.counts = { messages: 0, replies: 0, subscriptions: 0, publications: 0, stamps: 0, heartbeats: 0 };
