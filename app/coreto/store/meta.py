@@ -49,11 +49,5 @@ class StoredMeta:
         self._connection.execute("DELETE FROM meta")
 
 
-def add_checksums(connection: sqlite3.Connection) -> None:
-    """Add a checksum to every value in a file of format 1."""
-    for key, value in connection.execute("SELECT key, value FROM meta").fetchall():
-        connection.execute(_PUT, (key, _with_checksum(key, value)))
-
-
 def _with_checksum(key: str, value: bytes) -> bytes:
     return value + zlib.crc32(value, zlib.crc32(key.encode())).to_bytes(_CHECKSUM_BYTES, "big")

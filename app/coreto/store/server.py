@@ -28,7 +28,6 @@ from __future__ import annotations
 import contextlib
 import os
 import secrets
-import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -54,9 +53,9 @@ from coreto.store.database import (
 )
 from coreto.store.files import is_missing_or_empty
 from coreto.store.log import LOG_SCHEMA, StoredLog
-from coreto.store.meta import META_SCHEMA, StoredMeta, add_checksums
-from coreto.store.migrations import Migration, newest_format
-from coreto.store.table_migrations import TABLE_MIGRATIONS
+from coreto.store.meta import META_SCHEMA, StoredMeta
+from coreto.store.migrations import newest_format
+from coreto.store.server_migrations import MIGRATIONS
 from coreto.store.tables import StoredTables, table_schema
 from coreto.store.wal import WAL_SUFFIX
 from coreto.texts import Sentence
@@ -94,33 +93,6 @@ class BootstrapRecord(msgspec.Struct, frozen=True):
     """The rank to request from the reference."""
 
 
-def _add_missing_values(connection: sqlite3.Connection) -> None:
-    """Add the missing initial values to a file of format 1."""
-    meta = StoredMeta(connection)
-    raw = meta.get("birth")
-    if raw is None:
-        return
-    # Frozen, like every migration: `_INITIAL_VALUES` and `BootstrapRecord` may gain fields in a later format.
-    initial_values = {
-        "incarnation": (0,),
-        "promised": (0, ""),
-        "commit": (0,),
-        "published": (0,),
-        "checkpoint": (0, 0),
-        "rank": (msgspec.msgpack.decode(raw)["rank"],),
-    }
-    for key in initial_values.keys() - meta.keys():
-        meta.put(key, msgspec.msgpack.encode(initial_values[key]))
-
-
-MIGRATIONS = (
-    Migration(
-        2,
-        "all that a server rests on is guarded against damage",
-        ("CREATE TABLE log_end (place INTEGER PRIMARY KEY, last, chain, checksum)", add_checksums, _add_missing_values),
-    ),
-    *TABLE_MIGRATIONS,
-)
 FORMAT = newest_format(MIGRATIONS)
 
 

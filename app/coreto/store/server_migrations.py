@@ -1,4 +1,4 @@
-"""The migrations of the derived tables in a server's file: what each format from 3 on has added (see `migrations`).
+"""The migrations of a server's file: what each format has added (see `migrations`).
 
 They run only for a file from an older version. A new file gets all tables directly from `core.chat.tables`, which also
 describes their columns. The text of each migration says what its format has introduced.
@@ -11,7 +11,10 @@ from __future__ import annotations
 
 import sqlite3
 
+import msgspec
+
 from coreto.core.chat.checksums import checksum_of
+from coreto.store.meta import StoredMeta
 from coreto.store.migrations import Migration
 
 _KEY_LENGTHS_IN_FORMAT_11 = {
@@ -47,7 +50,41 @@ def add_table_checksums(connection: sqlite3.Connection) -> None:
             connection.execute("INSERT INTO checksums VALUES (?, ?)", (table, checksum))
 
 
-TABLE_MIGRATIONS = (
+def _add_meta_checksums(connection: sqlite3.Connection) -> None:
+    """Add a checksum to every value in a file of format 1."""
+    meta = StoredMeta(connection)
+    for key, value in connection.execute("SELECT key, value FROM meta").fetchall():
+        meta.put(key, value)
+
+
+def _add_missing_values(connection: sqlite3.Connection) -> None:
+    """Add the missing initial values to a file of format 1."""
+    meta = StoredMeta(connection)
+    raw = meta.get("birth")
+    if raw is None:
+        return
+    initial_values = {
+        "incarnation": (0,),
+        "promised": (0, ""),
+        "commit": (0,),
+        "published": (0,),
+        "checkpoint": (0, 0),
+        "rank": (msgspec.msgpack.decode(raw)["rank"],),
+    }
+    for key in initial_values.keys() - meta.keys():
+        meta.put(key, msgspec.msgpack.encode(initial_values[key]))
+
+
+MIGRATIONS = (
+    Migration(
+        2,
+        "all that a server rests on is guarded against damage",
+        (
+            "CREATE TABLE log_end (place INTEGER PRIMARY KEY, last, chain, checksum)",
+            _add_meta_checksums,
+            _add_missing_values,
+        ),
+    ),
     Migration(
         3,
         "requests are known again by their id and what they ask for",
