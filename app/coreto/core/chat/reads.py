@@ -341,7 +341,8 @@ def _last_seq_up_to(log_index: int, channel: str, chat: Chat) -> int:
     """Return the `seq` of a channel's last message up to a log index, or 0. Both grow together, so bisect."""
     key = chat.messages_key(channel)
     seqs = range(1, chat.last_seq(channel) + 1)
-    return bisect_right(seqs, (log_index,), key=lambda seq: chat.tables.get("messages", (key, seq)) or ())
+    wanted_row: Value = (log_index,)
+    return bisect_right(seqs, wanted_row, key=lambda seq: chat.tables.get("messages", (key, seq)) or ())
 
 
 def _locate_messages(request: History, chat: Chat, log: ReplicatedLog) -> tuple[Iterator[CachedMessage], int]:
