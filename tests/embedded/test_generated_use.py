@@ -75,7 +75,7 @@ class Programs(RuleBasedStateMachine):
     @rule(kind=KINDS, back=st.none() | st.integers(0, 9))
     def subscribe(self, kind, back):
         # A new client that knows only the broker cannot find the servers while the broker is down.
-        # Exempt by lab.md: "If lab-01 fails, phones and student programs stop working."
+        # Exempt by operations.md: "If lab-01 fails, phones and student programs stop working."
         client = self.cluster.client() if self.down == "broker" else Client(self.cluster.broker)
         stored = len(self.history(kind))
         after = None if back is None else max(0, stored - back)

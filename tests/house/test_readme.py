@@ -23,7 +23,6 @@ SAME_COMMANDS = (
     "security",
     "networking",
     "data",
-    "compatibility",
     "lesson-format",
     "README",
     "jetstream",

@@ -89,7 +89,7 @@ def _key_from(raw: bytes) -> ClusterKey:
 
 def read_code(text: str) -> ClusterKey:
     """Parse a join code and return its key; raise `KeyCodeError` for any other string. Spaces and punctuation are
-    ignored. A code has 32 characters, or 56 if its cluster was opened by version 0.3.0 or earlier."""
+    ignored. A code has 32 characters, or 56 if its key file holds the secret key instead of a seed."""
     try:
         data = base64.b32decode(re.sub(r"[\W_]", "", text).upper())
     except ValueError:

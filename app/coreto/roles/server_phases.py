@@ -7,6 +7,9 @@ Each phase is the driver of one state machine: `Serving` of the `Node`, and `Rep
 2. Let the node check its timers (`tick`), and decide what to do (`flush`).
 3. Perform its effects in order (`_perform`). After a `Persist`, report to the node that the data is on the disk. The
    node then releases the messages that had to wait for that, as further effects.
+
+The order of the effects keeps a write short. The coordinator sends new entries and finished replies before its own disk
+write, and replies before publications. A follower stores entries before it applies them.
 """
 
 from __future__ import annotations

@@ -7,7 +7,8 @@
     broker -> server   `Frontend`            the broker's port for clients, if that isn't the usual one
 
 A *session* is one run of the broker, registered in the log. The broker numbers the writes of its session, so that each
-takes effect once, even if the broker sends it again. `coreto schema` prints the docstrings of these classes.
+takes effect once, even if the broker sends it again. `Work` carries a request in parsed form, so that it is parsed only
+once. `coreto schema` prints the docstrings of these classes.
 """
 
 from __future__ import annotations

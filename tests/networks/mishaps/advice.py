@@ -36,7 +36,7 @@ def free_space(lab, machine, _found):
 
 @advice(r"wipe (?:it|this server|this copy) with `coreto (reset[^`]*)`")
 def wipe(lab, machine, found):
-    # Exempt by lab.md: "Don't wipe another server until `/status` shows that all have the full log."
+    # Exempt by operations.md: "Don't wipe another server until `/status` shows that all have the full log."
     if not lab.keeps_majority() or ("NAME" in found[1] and not lab.coordinator()):
         return False
     speaker = re.findall(r"\b(?:s|lab-)\d+(?=/server.db| stopped for good)", found.string[: found.start()])
@@ -84,7 +84,7 @@ def new_host(lab, machine, _found):
     return machine is lab.first and machine.leases and outdated and _is_apart(lab, machine) and lab.join(outdated[0])
 
 
-@advice(r"`coreto guide operations`")
+@advice(r"(?<!saved codes: see )(?<!More: )`coreto guide operations`")
 def find_successor(lab, machine, _found):
     has_lost_track = machine is not lab.first and (machine.leases or lab.servers_on(machine) & lab.wiped)
     return has_lost_track and lab.coordinator() and _is_apart(lab, machine) and lab.take_over(machine)
@@ -122,7 +122,7 @@ def follow_advice(lab):
 
 
 def _replace_lost_machines(lab):
-    """A machine without files prints nothing, so this is what lab.md says."""
+    """A machine without files prints nothing, so this is what operations.md says."""
     if lab.first is None:
         return lab.take_over(next(machine for machine in lab.machines.values() if not machine.command))
     for name in sorted(lab.voters - lab.places.keys()) if lab.has_teacher and lab.coordinator() else ():

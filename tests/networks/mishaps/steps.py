@@ -93,7 +93,7 @@ def _crossed(choices, *variants):
 
 def _expendable(lab):
     """The servers without whose data a majority is left. Only `lose_majority` wipes more."""
-    # Exempt by lab.md: "Don't wipe another server until `/status` shows that all have the full log."
+    # Exempt by operations.md: "Don't wipe another server until `/status` shows that all have the full log."
     names = [name for name, machine in sorted(lab.places.items()) if machine.server_file(name).exists()]
     return [name for name in names if lab.keeps_majority([name])]
 
@@ -299,7 +299,7 @@ def copy_folder(lab, name):
 
     losers = eventually(replaced_machines, SECONDS / 3)
     # Without its own server, the original finds no other server, and so never meets the copy.
-    # Exempt by data.md: "A server with stale files has lost votes and writes that it acknowledged, so it halts"
+    # Exempt by operations.md: "A server with stale files has lost votes and writes that it acknowledged, so it halts"
     if not losers and "This folder is an older copy" in original.unread:
         losers = [original]
     require(len(losers) == 1, "a lab has one first machine", f"replaced: {[machine.name for machine in losers]}")
@@ -413,7 +413,7 @@ def backup(lab, name):
     is_done, said = lab.run_offline(machine, "backup", folder)
     if is_done:
         held = lab.texts_in((machine.home / folder).glob("servers/*"))
-        # Exempt by lab.md: "both commands warn that later messages may be missing"
+        # Exempt by operations.md: "`backup` and `restore` warn that later messages may be missing"
         if is_current or not re.search("may lack|are missing", said):
             require(held == lab.acknowledged, "a backup has what it claims", f"{len(held)} of {len(lab.acknowledged)}")
         lab.backup = machine, folder, held

@@ -1,4 +1,4 @@
-"""The procedures of lab.md. Each one compares what Coreto reports with what it has done."""
+"""The procedures of lab.md and operations.md. Each one compares what Coreto reports with what it has done."""
 
 import itertools
 import re
@@ -150,7 +150,7 @@ class Teacher(Model):
         held = self.texts_in(machine.server_file(name).parent for name in self.servers_on(machine) - self.wiped)
         is_done, said = self.run_offline(machine, "recover", "--new-cluster")
         if is_done:
-            # Exempt by data.md: "continue with one server if at least half of the voters lost their data"
+            # Exempt by operations.md: "Any messages missing from that machine are lost."
             self.acknowledged = held if "are LOST" in said else self.acknowledged
             self.found_cluster(machine, machine.data)
         return is_done

@@ -11,6 +11,8 @@ from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.log import Entry, decode_entry
 
 PREFETCH_MAX = 128
+"""Most entries that one query reads ahead. In a quiet chat each message is a row of its own, and a query for each would
+make a page of old history slow."""
 
 
 class EntryReader:

@@ -129,7 +129,7 @@ class ServerMessages:
                 _(
                     "{name} has had no coordinator for {time}, because too many voters came back without their data: "
                     "{names}. Don't wipe any other server. Check their --data, or stop all servers and run `coreto "
-                    "recover --new-cluster --data FOLDER` here. More: `coreto guide running`.",
+                    "recover --new-cluster --data FOLDER` here. More: `coreto guide operations`.",
                     names=", ".join(status["lost_disks"]),
                     **fields,
                 )
