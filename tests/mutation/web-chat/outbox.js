@@ -53,3 +53,18 @@ await test("only its own stored copy replaces a message", () => {
   outbox.add(written("x"));
   same(outbox.isFull, true);
 });
+
+await test("a refused retry does not take back that the first attempt may be stored", async () => {
+  const codes = ["no_quorum", "unknown", "no_quorum"];
+  const deliver = async () => ({ error: "failed", code: codes.shift() });
+  const outbox = new Outbox(deliver, () => {});
+  outbox.drop(() => true);
+  await outbox.add(written("a"));
+  const [unsent] = outbox.all;
+  same(Boolean(unsent.mayBeStored), false);
+  await outbox.send(unsent);
+  await outbox.send(unsent);
+  same([unsent.failure.code, unsent.mayBeStored, new Outbox().all[0].mayBeStored], ["no_quorum", true, true]);
+  outbox.add(written("b"));
+  same(new Outbox().all[1].mayBeStored, true); // reloaded while it was waiting
+});

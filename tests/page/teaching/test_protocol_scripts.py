@@ -6,7 +6,7 @@ import pytest
 
 from coreto.page.teaching import protocol_scripts
 from coreto.page.teaching.protocol_scripts import END, MOVES_MAX, NEXT, ProtocolScripts, ScriptRequest, answer
-from coreto.simulator.script_player import read_lessons
+from coreto.simulator.script_player import ENTRIES_SHOWN_MAX, read_lessons, read_script
 
 pytestmark = pytest.mark.processes
 
@@ -99,3 +99,14 @@ def test_lesson_narration_is_hidden_once_the_user_deviates_from_the_script():
 def test_lesson_narration_is_hidden_where_disabling_the_protocol_rule_changes_the_outcome():
     assert ask(NEXT, lacks_rule=True)["story"] == ask(NEXT)["story"] != ""
     assert ask(END, lacks_rule=True)["story"] == ""
+
+
+def test_step_with_a_long_log_names_the_index_of_its_first_shown_entry(tmp_path):
+    writes = "".join(f"publish ana geral m{number}\nrun 0.05\n" for number in range(ENTRIES_SHOWN_MAX + 5))
+    (tmp_path / "long.txt").write_text("stage 3 broker\nrun 1\nlogin ana\nchannel ana geral\nrun 1\n" + writes)
+    request = json.dumps({"lang": "en", "lesson": "long", "moves": [END]}).encode()
+    steps = answer({"long": read_script(tmp_path / "long.txt")}, request)["steps"]
+    first_server = [step["servers"][0] for step in steps]
+    labelled = {pair for server in first_server for pair in enumerate(server["entries"], server["first"])}
+    assert first_server[-1]["first"] > 1
+    assert sorted(index for index, _entry in labelled) == list(range(1, first_server[-1]["disk"] + 1))

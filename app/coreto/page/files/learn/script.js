@@ -11,7 +11,7 @@ import { language } from "../texts/catalogue.js";
  * @property {string} command
  * @property {string[]} shown
  * @property {string[]} checks
- * @property {{ name: string, role: string, entries: [string, string][], is_writing: boolean }[]} servers
+ * @property {{ name: string, role: string, entries: [string, string][], first: number, is_writing: boolean }[]} servers
  * @property {{ source: string, target: string, kind: string, text: string }[]} messages
  * @property {string} broken
  * @property {import("../model/types.js").Frame} frame
@@ -61,7 +61,7 @@ function show(current) {
   scriptEntries.watched = current.watched;
   for (const { frame, servers } of current.steps) {
     app.player.history.add(frame);
-    for (const { entries } of servers) entries.forEach(([epoch, text], place) => scriptEntries.labels.set(`${place + 1} ${epoch}`, text));
+    for (const { entries, first } of servers) entries.forEach(([epoch, text], place) => scriptEntries.labels.set(`${first + place} ${epoch}`, text));
   }
 }
 
