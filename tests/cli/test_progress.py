@@ -3,9 +3,13 @@
 from io import StringIO
 
 import pyte
+import pytest
 
+from coreto.cli import working_line
 from coreto.cli.printing import CountingLine
+from coreto.cli.working_line import WorkingLine
 from tests.cli.fake_terminal import Terminal
+from tests.support.waiting import wait_until
 
 
 def shown(terminal):
@@ -47,3 +51,16 @@ def test_no_progress_is_shown_without_a_terminal():
     line.show("1 of 20", at_once=True)
     line.clear()
     assert stream.getvalue() == ""
+
+
+@pytest.mark.processes
+def test_work_that_reports_nothing_is_shown_until_it_ends(monkeypatch):
+    terminal = Terminal()
+    monkeypatch.setattr("sys.stderr", terminal)
+    monkeypatch.setattr(working_line, "TICK_SECONDS", 0.01)
+    with WorkingLine() as line:
+        wait_until(lambda: shown(terminal).startswith("Working… ("), "the seconds are shown")
+        line.say("a notice")
+        line.report(0.5)
+        wait_until(lambda: shown(terminal).startswith("a notice\nWorking… 50 % ("), "the share is shown")
+    assert shown(terminal) == "a notice"

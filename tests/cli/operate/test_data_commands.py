@@ -23,7 +23,6 @@ from tests.support.plain import PlainClient
 from tests.support.ports import free_base_port
 from tests.support.program import run
 from tests.support.sockets import ending_context
-from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
@@ -542,11 +541,3 @@ def test_data_commands_refuse_a_running_single_server(alone):
     assert lock.take()
     assert "stop them first" in refused("reset", "--yes", "--data", alone)
     lock.release()
-
-
-def test_long_running_command_shows_its_progress(monkeypatch, capsys):
-    from coreto.cli.operate import backup_and_recovery as command
-
-    monkeypatch.setattr(command, "PROGRESS_SECONDS", 0.0)
-    command.ProgressPrinter()(0.5)
-    wait_until(lambda: "50%" in capsys.readouterr().err, "the progress")

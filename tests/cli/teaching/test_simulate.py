@@ -11,6 +11,7 @@ from coreto.texts import activate
 from tests.cli.fake_terminal import Terminal
 from tests.support.exercises import solution_text
 from tests.support.program import run
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
@@ -107,15 +108,22 @@ def test_simulation_continues_if_a_replay_file_cannot_be_written(ran, capsys, mo
     assert '"replay": null' in said.out if flags else "violations: 1" in said.out
 
 
-def test_progress_is_shown_in_the_terminal_and_removed_at_the_end(ran, monkeypatch, capsys):
+def test_progress_is_shown_in_the_terminal_and_removed_at_the_end(monkeypatch):
+    def slow_seeds(_campaign, _sink):
+        wait_until(lambda: "0 of 2 seeds, 0 failed" in terminal.getvalue(), "the count is shown")
+        yield from (SOUND, BROKEN)
+
+    def slow_shrinking(_report, folder, _tell):
+        wait_until(lambda: "a shorter run that fails like seed 1" in terminal.getvalue(), "the search is shown")
+        return folder / "1.json"
+
     terminal = Terminal()
     monkeypatch.setattr("sys.stderr", terminal)
-    ran(SOUND, BROKEN)
-    simulate("--seeds", "0-1")
-    written = terminal.getvalue()
-    assert "0 of 2 seeds, 0 failed" in written
-    assert "looking for a shorter run that fails like seed 1" in written
-    assert written.endswith(" \r")
+    monkeypatch.setattr("coreto.cli.working_line.TICK_SECONDS", 0.01)
+    monkeypatch.setattr("coreto.cli.teaching.campaigns.run_seeds", slow_seeds)
+    monkeypatch.setattr("coreto.cli.teaching.campaigns.save_failure", slow_shrinking)
+    assert simulate("--seeds", "0-1") == 1
+    assert terminal.getvalue().endswith(" \r")
 
 
 @pytest.mark.parametrize("content", [None, "{}", "no JSON"])

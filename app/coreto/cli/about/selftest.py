@@ -12,6 +12,7 @@ from coreto import __version__
 from coreto.cli.printing import show_data, show_lines
 from coreto.cli.statuses import FAILED
 from coreto.cli.teaching.scenario import STATUSES, PromptRunner, report_data, report_lines
+from coreto.cli.working_line import WorkingLine
 from coreto.journal.sink import nowhere
 from coreto.net.own_address import LOOPBACK
 from coreto.net.security import make_key
@@ -38,7 +39,8 @@ def run(options: argparse.Namespace) -> int:
     cluster = msgspec.structs.replace(scenario.cluster, processes=options.processes)
     language = choose_language(options.lang, os.environ)
     request = RunOptions(SCENARIO, language, PromptRunner(), lambda line: None, nowhere)
-    report = run_scenario(msgspec.structs.replace(scenario, cluster=cluster), request)
+    with WorkingLine():
+        report = run_scenario(msgspec.structs.replace(scenario, cluster=cluster), request)
     data = {"passed": report.verdict == "valid", "version": __version__, **report_data(report)}
     return _conclude(options, data, list(report_lines(report)), STATUSES[report.verdict])
 

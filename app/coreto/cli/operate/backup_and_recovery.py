@@ -11,7 +11,6 @@ from __future__ import annotations
 import argparse
 import math
 import sys
-import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -19,6 +18,7 @@ from pathlib import Path
 from coreto.cli.launch.role_options import cluster_folder, default_server_folders, server_folder
 from coreto.cli.printing import say, show_data, show_lines
 from coreto.cli.statuses import DONE, CommandError
+from coreto.cli.working_line import WorkingLine
 from coreto.launcher.data.deletion import has_other_files
 from coreto.launcher.data.folder import SERVERS, DataFolder, FolderError, cluster_around
 from coreto.launcher.data.folder_contents import read_contents
@@ -33,9 +33,6 @@ from coreto.launcher.program.standard_streams import read_line
 from coreto.store.copies import FileSummary
 from coreto.store.server import FILE_NAME, BootstrapRecord
 from coreto.texts import N_, _
-
-PROGRESS_SECONDS = 1.0
-"""Seconds between two progress reports."""
 
 
 def run_data(options: argparse.Namespace) -> int:
@@ -89,7 +86,8 @@ def _log_extent(last_index: int) -> str:
 
 def _back_up(options: argparse.Namespace, data: Path) -> int:
     target = Path(options.target)
-    manifest, problems = back_up(data, target, ProgressPrinter())
+    with WorkingLine() as line:
+        manifest, problems = back_up(data, target, line.report)
     for problem in problems:
         say(problem)
     report: dict[str, object] = {
@@ -136,7 +134,8 @@ def _old_cluster_warning() -> str:
 
 def _restore(options: argparse.Namespace, data: Path) -> int:
     _require_new_cluster_flag(options)
-    bootstrap_records, last_index = restore(Path(options.source), data, ProgressPrinter(), say)
+    with WorkingLine() as line:
+        bootstrap_records, last_index = restore(Path(options.source), data, line.report, line.say)
     if absent_names := absent_voters(read_manifest(Path(options.source)), data, is_restored=True):
         say(_incomplete_copy_warning(absent_names))
     say(_old_cluster_warning())
@@ -147,7 +146,8 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
     """Make a new cluster from the files of one surviving server, for when a majority is lost for good."""
     _require_new_cluster_flag(options)
     with OfflineFolder(data) as offline:
-        survey = survivor(offline, options.survivor)
+        with WorkingLine():
+            survey = survivor(offline, options.survivor)
         for problem in survey.problems:
             say(problem)
         if survey.needless and options.yes:
@@ -179,7 +179,8 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
         if advice := fuller_copy_advice(data, source_server.bootstrap_record.cluster, source_server.last.index):
             say(advice)
         confirm(options, _recovery_warning(source_server, data), "recover")
-        bootstrap_records, last_index = recover(offline, source_server, ProgressPrinter())
+        with WorkingLine() as line:
+            bootstrap_records, last_index = recover(offline, source_server, line.report)
     say(_old_cluster_warning())
     return _report_new_cluster(options, data, bootstrap_records, last_index)
 
@@ -254,10 +255,11 @@ def _move_log(options: argparse.Namespace, data: Path) -> int:
             else:
                 summary = _("The log of {folder} is already in a NATS stream: there is nothing to move.", folder=data)
             return print_report(options, {"data": str(data.absolute())}, [summary])
-        if to_disk:
-            bootstrap_records, last_index = move_to_disk(offline, ProgressPrinter(), say)
-        else:
-            bootstrap_records, last_index = move_to_stream(offline, options.to, ProgressPrinter())
+        with WorkingLine() as line:
+            if to_disk:
+                bootstrap_records, last_index = move_to_disk(offline, line.report, line.say)
+            else:
+                bootstrap_records, last_index = move_to_stream(offline, options.to, line.report)
     return _report_new_cluster(options, data, bootstrap_records, last_index)
 
 
@@ -321,16 +323,3 @@ def print_report(options: argparse.Namespace, report: dict[str, object], lines: 
     else:
         show_lines(lines)
     return DONE
-
-
-class ProgressPrinter:
-    """Periodically prints the progress of a long operation."""
-
-    def __init__(self) -> None:
-        self._printed_at = time.monotonic()
-
-    def __call__(self, fraction_done: float) -> None:
-        now = time.monotonic()
-        if now - self._printed_at >= PROGRESS_SECONDS:
-            self._printed_at = now
-            say(_("Done so far: {percent}%.", percent=int(fraction_done * 100)))

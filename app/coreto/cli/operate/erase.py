@@ -11,7 +11,6 @@ from pathlib import Path
 
 from coreto.cli.launch.role_options import cluster_folder, default_folder
 from coreto.cli.operate.backup_and_recovery import (
-    ProgressPrinter,
     confirm,
     print_report,
     reporting_moved_files,
@@ -19,6 +18,7 @@ from coreto.cli.operate.backup_and_recovery import (
 )
 from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
+from coreto.cli.working_line import WorkingLine
 from coreto.launcher.data.deletion import delete_file, has_other_files, has_own_files
 from coreto.launcher.data.folder import cluster_around
 from coreto.launcher.data.ownership import is_own_file
@@ -50,11 +50,12 @@ def run_erase(options: argparse.Namespace) -> int:
     if cluster_and_role := cluster_around(data):
         data, _role_name = cluster_and_role
     with OfflineFolder(data) as offline, reporting_moved_files(data):
-        best_server, problems = best_log(offline)
-        for problem in problems:
-            say(problem)
-        selects = _selection(options, best_server)
-        count, preview_lines = _preview(best_server, selects)
+        with WorkingLine() as working_line:
+            best_server, problems = best_log(offline)
+            for problem in problems:
+                working_line.say(problem)
+            selects = _selection(options, best_server)
+            count, preview_lines = _preview(best_server, selects)
         if offline.cluster.has_finished_erasing:
             say(_("Completed an interrupted `coreto erase`: the old files in {folder} were deleted.", folder=data))
             # The user has repeated the interrupted command, and nothing is left to erase.
@@ -80,7 +81,8 @@ def run_erase(options: argparse.Namespace) -> int:
                 say(line)
         confirm(options, _warning(offline, best_server, count, deleted_paths), "erase")
         _delete_histories(histories)
-        bootstrap_records, last_index = erase(offline, best_server, selects, ProgressPrinter())
+        with WorkingLine() as working_line:
+            bootstrap_records, last_index = erase(offline, best_server, selects, working_line.report)
     names = [bootstrap_record.name for bootstrap_record in bootstrap_records]
     report = _json_report(data, count, bootstrap_records[0].cluster, names, last_index, deleted_paths)
     summary_lines = [

@@ -14,10 +14,11 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.cli.printing import CountingLine, columns, say, show
+from coreto.cli.printing import columns, say, show
 from coreto.cli.statuses import DONE, USAGE, CommandError, refuse_flags
 from coreto.cli.tools.tap import journal_of
 from coreto.cli.viewing.journal_input import read_as_far_as_possible
+from coreto.cli.working_line import WorkingLine
 from coreto.journal.event import Event
 from coreto.journal.events_on_disk import between
 from coreto.journal.file import VERSION, Header
@@ -64,12 +65,19 @@ PAGE_REFUSES = ("around", "last", "lanes", "kinds", "entry", "channel")
 def run_pictures(options: argparse.Namespace) -> int:
     _refuse_flags_without_effect(options)
     try:
-        with CountingLine(sys.stderr) as progress_line:
-            header, events = _read_all([Path(file) for file in options.files], options, progress_line)
+        paths = [Path(file) for file in options.files]
+        captures = [path for path in paths if is_capture(path)]
+        tapped = [journal_of(captures, options)] if captures else []  # it shows its own progress
+        with WorkingLine() as progress_line:
+            recorded = [_read(path, progress_line) for path in paths if path not in captures]
+            headers, journals = zip(*recorded, *tapped, strict=True)
+            events = merge(journals)
             if options.command == "diagram":
                 return _diagram(events, options, progress_line)
             if options.command == "plot":
                 return _plot(events, options, progress_line)
+            # Whatever version the files have, their events were upgraded while they were read.
+            header = msgspec.structs.replace(headers[0], version=VERSION)
             return _export(header, events, options, progress_line)
     except (MomentError, UnreadableError) as error:
         raise CommandError(str(error), USAGE) from None
@@ -98,28 +106,16 @@ def _refuse_flags_without_effect(options: argparse.Namespace) -> None:
         raise CommandError(_("Only a picture has a title: add --svg FILE, or remove --title."), USAGE)
 
 
-def _read_all(
-    paths: Sequence[Path], options: argparse.Namespace, progress_line: CountingLine
-) -> tuple[Header, Sequence[Event]]:
-    captures = [path for path in paths if is_capture(path)]
-    headers_and_events = [_read(path, progress_line) for path in paths if path not in captures]
-    if captures:
-        headers_and_events.append(journal_of(captures, options))
-    headers, journals = zip(*headers_and_events, strict=True)
-    # Whatever version the files have, their events were upgraded while they were read.
-    return msgspec.structs.replace(headers[0], version=VERSION), merge(journals)
-
-
-def _read(path: Path, progress_line: CountingLine) -> tuple[Header, Sequence[Event]]:
+def _read(path: Path, progress_line: WorkingLine) -> tuple[Header, Sequence[Event]]:
     header, events = read_as_far_as_possible(path, progress_line)
     if not events:
         raise CommandError(_("The journal {file} has no events yet.", file=path), USAGE)
     return header, events
 
 
-def _diagram(events: Sequence[Event], options: argparse.Namespace, progress_line: CountingLine) -> int:
+def _diagram(events: Sequence[Event], options: argparse.Namespace, progress_line: WorkingLine) -> int:
     selection = select_events(events, _filters(events, options, default_window(events)))
-    progress_line.clear()
+    progress_line.end()
     picture = lay_out(selection, options.title or _("What happened, message by message"))
     if options.svg:
         return _write(write_svg(place_diagram(picture)), picture_path(options.svg, say))
@@ -132,7 +128,7 @@ def _data(picture: Picture) -> dict[str, object]:
     return dict(msgspec.to_builtins(picture))
 
 
-def _plot(events: Sequence[Event], options: argparse.Namespace, progress_line: CountingLine) -> int:
+def _plot(events: Sequence[Event], options: argparse.Namespace, progress_line: WorkingLine) -> int:
     panels = options.only or PANELS_DEFAULT
     _require_among(panels, PANELS)
     window = _window(events, options, whole_window(events))
@@ -140,10 +136,10 @@ def _plot(events: Sequence[Event], options: argparse.Namespace, progress_line: C
     shown_events = shown_events[-window.last :] if window.last else shown_events
     if options.svg:
         document = plot_svg(shown_events, panels, options.title or "")
-        progress_line.clear()
+        progress_line.end()
         return _write(document, picture_path(options.svg, say))
     series = series_of(shown_events, panels)
-    progress_line.clear()
+    progress_line.end()
     if options.json:
         write_lines(sys.stdout, [msgspec.json.encode(series).decode()])
     elif series.panels:
@@ -158,12 +154,11 @@ def _plot(events: Sequence[Event], options: argparse.Namespace, progress_line: C
     return DONE
 
 
-def _export(header: Header, events: Sequence[Event], options: argparse.Namespace, progress_line: CountingLine) -> int:
+def _export(header: Header, events: Sequence[Event], options: argparse.Namespace, progress_line: WorkingLine) -> int:
     if options.format == "page":
         window = _window(events, options, whole_window(events))
         shown_events = between(events, -math.inf, window.until)
-        progress_line.clear()
-        warn_if_truncated(shown_events, say)
+        warn_if_truncated(shown_events, progress_line.say)
         return _write_parts(
             page_parts(shown_events, Path(options.files[0]).stem), Path(options.output or "-"), progress_line
         )
@@ -230,18 +225,14 @@ def _parse_time(text: str, journal_start: float) -> float:
     return journal_start + read_jump(text) if text.startswith("+") else read_moment(text)
 
 
-def _write_parts(parts: Iterable[str], path: Path, progress_line: CountingLine) -> int:
-    def notify(text: str) -> None:
-        progress_line.clear()
-        say(text)
-
+def _write_parts(parts: Iterable[str], path: Path, progress_line: WorkingLine) -> int:
     if str(path) != "-":
-        write_new_parts(path, parts, notify, private=False)
-        notify(_("Saved in {file}.", file=path))
+        write_new_parts(path, parts, progress_line.say, private=False)
+        progress_line.say(_("Saved in {file}.", file=path))
         return DONE
     for part in parts:
         if sys.stdout.isatty():
-            progress_line.clear()
+            progress_line.end()
         write_lines(sys.stdout, part.splitlines())
     return DONE
 

@@ -54,6 +54,7 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
     """Serve a journal until Ctrl-C. If it is large, serve its beginning at once, and replace that when the rest is
     read."""
     from coreto.cli.printing import fail, say
+    from coreto.cli.working_line import WorkingLine
     from coreto.journal.file import JournalError, read_beginning
     from coreto.net.own_address import LOOPBACK
     from coreto.page.hosting.journal_page import replace_recording, serve_recording, warn_if_truncated
@@ -79,7 +80,8 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
                 time.sleep(0.02)
             events = _read(path, options)
             gc.freeze()
-            replace_recording(server, events, path.stem)
+            with WorkingLine():
+                replace_recording(server, events, path.stem)
         warn_if_truncated(events, say)
         while True:  # short sleeps, because some systems deliver Ctrl-C only between them
             time.sleep(1.0)
@@ -93,12 +95,12 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
 
 def _read(path: Path, options: argparse.Namespace) -> Sequence[Event]:
     """Return the events of a journal or a capture. Raise `JournalError` only if none can be shown; otherwise warn."""
-    from coreto.cli.printing import CountingLine
     from coreto.cli.tools.tap import journal_of
     from coreto.cli.viewing.journal_input import read_as_far_as_possible
+    from coreto.cli.working_line import WorkingLine
     from coreto.tools.capture.files import is_capture
 
     if is_capture(path):
         return journal_of([path], options)[1]
-    with CountingLine(sys.stderr) as progress_line:
+    with WorkingLine() as progress_line:
         return read_as_far_as_possible(path, progress_line)[1]
