@@ -63,3 +63,9 @@ def measured(act: Callable[[], object]) -> float:
 def cpu_seconds(pid: int) -> float:
     """Return the processor time that a process has used, which a busy machine hardly distorts."""
     return sum(int(task.read_text("ascii").split()[0]) for task in Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e9
+
+
+def peak_mib(pid: int) -> int:
+    """Return the most memory that a process has had, or 0 once it has ended."""
+    lines = Path(f"/proc/{pid}/status").read_text("utf-8").splitlines()
+    return next((int(line.split()[1]) // 1024 for line in lines if line.startswith("VmHWM")), 0)

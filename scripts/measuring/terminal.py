@@ -8,13 +8,27 @@ import struct
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from typing import NamedTuple
 
+from scripts.measuring.steps import cpu_seconds, peak_mib
 from tests.support.program import COMMAND, environment
 
 ROWS, COLUMNS = 24, 80
 READY_SECONDS, END_SECONDS = 30.0, 5.0
+WATCH_SECONDS, SAMPLE_SECONDS = 600.0, 0.01
 ASKED_POSITION, POSITION = b"\x1b[6n", f"\x1b[{ROWS};1R".encode()
+
+
+class Usage(NamedTuple):
+    """How a program has ended, and what it has needed."""
+
+    status: int
+    cpu: float
+    """Seconds of processor time."""
+    mib: int
+    silence: float
+    """The most processor time that it used without printing anything."""
 
 
 class Terminal:
@@ -43,6 +57,22 @@ class Terminal:
         end = time.monotonic() + seconds
         while (left := end - time.monotonic()) > 0 and self._process.poll() is None:
             self._read(left)
+
+    def watch_to_the_end(self) -> Usage:
+        """Read whatever comes, and sample the program's use of the machine, until it ends."""
+        pid = self._process.pid
+        deadline = time.monotonic() + WATCH_SECONDS
+        cpu = cpu_at_output = silence = 0.0
+        mib = 0
+        while self._process.poll() is None:
+            assert time.monotonic() < deadline, self._seen.decode("utf-8", "replace")
+            with suppress(OSError):  # one of its threads has just ended
+                cpu = max(cpu, cpu_seconds(pid))
+                mib = max(mib, peak_mib(pid))
+            silence = max(silence, cpu - cpu_at_output)
+            if self._read(SAMPLE_SECONDS):
+                cpu_at_output = cpu
+        return Usage(self._process.returncode, cpu, mib, silence)
 
     def _read(self, seconds: float) -> bool:
         ready, _, _ = select.select([self._device], [], [], seconds)

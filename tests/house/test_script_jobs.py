@@ -51,6 +51,7 @@ MEASUREMENTS = (
     "measure publication --bursts 1",
     "measure search --messages 500",
     "measure slow --seconds 1",
+    "measure survey --messages 300",
     "measure tab --record 3 --minutes 1",
 )
 """Each of these loads a real cluster for some seconds, and must print a figure."""

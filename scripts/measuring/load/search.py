@@ -30,7 +30,7 @@ from coreto.launcher.data.folder import DataFolder
 from coreto.store.server import ServerStore, opened
 from coreto.wire.log import Command, Entry, Epoch, RequestKey
 from coreto.wire.names import comparable
-from scripts.measuring.steps import cpu_seconds
+from scripts.measuring.steps import cpu_seconds, peak_mib
 from tests.support.cluster import Cluster
 from tests.support.program import COMMAND, environment
 
@@ -162,18 +162,13 @@ def _tell_export(cluster: Cluster, folder: Path) -> None:
     with subprocess.Popen(arguments, cwd=folder, env=environment(), stdin=subprocess.DEVNULL) as chat:
         peak = 0
         while chat.poll() is None:
-            peak = _peak_mib(chat.pid) or peak
+            peak = peak_mib(chat.pid) or peak
             time.sleep(0.1)
     with (folder / "all.txt").open("rb") as file:
         lines = sum(1 for _line in file)
     cpu = os.times().children_user + os.times().children_system
     seconds = time.perf_counter() - began
     print(f"export: {lines} lines in {seconds:.0f} s, {cpu:.0f} s of the prompt's CPU, {peak} MiB at most")
-
-
-def _peak_mib(pid: int) -> int:
-    lines = Path(f"/proc/{pid}/status").read_text("utf-8").splitlines()
-    return next((int(line.split()[1]) // 1024 for line in lines if line.startswith("VmHWM")), 0)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,142 @@
+"""Runs many commands on a small input and on one ten times as large, and lists those that scale badly.
+
+Each command runs on a terminal. Its time is the processor time of the command and the cluster together. It is *bad* if
+it fails, works silently for over a second, needs over 256 MiB, or slows down more than its job explains. An input past
+a limit must be refused, as quickly when it is ten times as far past it. The exit status is 1 if a command is bad.
+Run by `scripts/measure survey`; needs Linux.
+"""
+
+from __future__ import annotations
+
+import argparse
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import chdir
+from pathlib import Path
+from typing import NamedTuple
+
+from coreto.net.sockets import make_context
+from scripts.measuring.flood import CHANNEL, USER, Flood, prepare
+from scripts.measuring.steps import cpu_seconds
+from scripts.measuring.terminal import Usage, terminal
+from tests.support.cluster import Cluster
+
+FIXED, LINEAR = 3, 15
+"""How many times as long the larger input may take: if the answer's size is fixed, and if it grows with the input."""
+NOISE_SECONDS = 0.1
+SILENCE_SECONDS_MAX = 1.0
+MIB_MAX = 256
+OPEN_REQUESTS = 10
+"""Few, so that the journal has many small messages, as that of a class does."""
+
+
+class Job(NamedTuple):
+    """A command line, how much it may slow down, and whether its input is past a limit."""
+
+    words: str
+    growth_max: int
+    must_refuse: bool = False
+
+
+AT_THE_PROMPT = (
+    Job("servers", FIXED),
+    Job(f"publish {CHANNEL} oi", FIXED),
+    Job(f"history {CHANNEL} 50", FIXED),
+    Job("search agulha", FIXED),
+    Job("unread", FIXED),
+    Job("read", FIXED),
+    Job("why coordinator", FIXED),
+    Job("diagram coordinator", FIXED),
+    Job("trace 20 messages", FIXED),
+    Job(f"export chat.csv {CHANNEL}", LINEAR),
+)
+IN_THE_SHELL = (
+    Job("diagram run.jsonl", LINEAR),
+    Job(f"diagram --channel {CHANNEL} run.jsonl", LINEAR),
+    Job("plot run.jsonl", LINEAR),
+    Job("export lines run.jsonl --output lines.jsonl", LINEAR),
+    Job("export shiviz run.jsonl --output shiviz.log", LINEAR),
+    Job("export page run.jsonl --output page.html", LINEAR),
+    Job("backup saved --data data", LINEAR),
+    Job("restore saved --new-cluster --data restored", LINEAR),
+    Job("erase agulha --yes --data data", LINEAR),
+    Job("play script.txt --to-the-end", LINEAR),
+    Job("play huge.txt --to-the-end", FIXED, must_refuse=True),
+    Job("learn huge.md", FIXED, must_refuse=True),
+    Job("scenario check huge.toml", FIXED, must_refuse=True),
+    Job("simulate huge.py", FIXED, must_refuse=True),
+    Job("plot huge.jsonl", FIXED, must_refuse=True),
+)
+
+
+def main() -> int:
+    """Measure and print; return the exit status."""
+    parser = argparse.ArgumentParser(prog="scripts/measure survey", description=__doc__)
+    parser.add_argument("--messages", type=int, default=5_000, help="in the smaller chat (default: 5000)")
+    messages = parser.parse_args().messages
+    small_runs = dict(survey(messages))
+    bad_count = 0
+    for job, large in survey(10 * messages):
+        small = small_runs[job]
+        faults = ", ".join(broken_rules(job, small, large))
+        bad_count += bool(faults)
+        print(f"{job.words:46}{small.cpu:6.2f} s{large.cpu:7.2f} s{large.mib:5} MiB  {faults}".rstrip(), flush=True)
+    print(f"{bad_count} of {len(small_runs)} commands are bad, with {messages} and {10 * messages} messages")
+    return 1 if bad_count else 0
+
+
+def broken_rules(job: Job, small: Usage, large: Usage) -> Iterator[str]:
+    for status in {small.status, large.status}:
+        if bool(status) != job.must_refuse:
+            yield f"exit status {status}"
+    if large.cpu > job.growth_max * small.cpu + NOISE_SECONDS:
+        yield f"over {job.growth_max} times as slow"
+    if large.silence > SILENCE_SECONDS_MAX:
+        yield f"silent for {large.silence:.1f} s"
+    if large.mib > MIB_MAX:
+        yield f"over {MIB_MAX} MiB"
+
+
+def survey(messages: int) -> Iterator[tuple[Job, Usage]]:
+    """Fill a chat, and run every job: first in the running cluster, and then on the files that it leaves."""
+    with tempfile.TemporaryDirectory(prefix="coreto-figures-") as folder, chdir(folder):
+        with Cluster(Path(folder), "--data", "data", "--journal", "run.jsonl") as cluster:
+            fill(cluster, messages)
+            for job in AT_THE_PROMPT:
+                cluster_before = cpu_seconds(cluster.pid)
+                usage = at_the_prompt(job.words)
+                yield job, usage._replace(cpu=usage.cpu + cpu_seconds(cluster.pid) - cluster_before)
+        write_inputs(messages)
+        for job in IN_THE_SHELL:
+            yield job, run(job.words.split())
+
+
+def fill(cluster: Cluster, messages: int) -> None:
+    with make_context() as context:
+        prepare(context, cluster.broker)
+        at_the_prompt(f"publish {CHANNEL} agulha")
+        Flood(context, cluster.broker, messages, OPEN_REQUESTS).run()
+    cluster.wait_applied()
+
+
+def write_inputs(messages: int) -> None:
+    """Write a protocol script, and files that are too large. The zeros in those take no room on the disk."""
+    opening = "stage 3 broker\nrun 1\nlogin ana\nchannel ana geral\nrun 1\n"
+    Path("script.txt").write_text(opening + "publish ana geral oi\nrun 0.05\n" * (messages // 100), "utf-8")
+    for suffix in ("txt", "md", "toml", "py", "jsonl"):
+        with Path(f"huge.{suffix}").open("wb") as file:
+            file.truncate(messages << 22)
+
+
+def at_the_prompt(line: str) -> Usage:
+    return run(["exec", "--data", "data", "--user", USER, line])
+
+
+def run(arguments: list[str]) -> Usage:
+    with terminal(arguments) as screen:
+        return screen.watch_to_the_end()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
