@@ -67,3 +67,13 @@ def test_trace_buffer_uses_little_more_memory_than_its_encoded_messages():
     finally:
         tracemalloc.stop()
     assert taken < 1.2 * sum(len(msgspec.msgpack.encode(one)) for one in pages.messages())
+
+
+def test_latest_messages_of_a_period_are_found_although_they_arrived_out_of_order():
+    times = list(range(200))
+    times[20], times[150] = times[150], times[20]
+    pages = MessageBuffer(MANY, MANY)
+    for time in times:
+        pages.append(msgspec.structs.replace(message(time, PAGE_BYTES // 10), time=float(time)))
+    assert [one.first for one in pages.messages(until=155, count=30)] == list(range(126, 156))
+    assert [one.first for one in pages.messages(since=18, until=22, count=30)] == list(range(18, 23))

@@ -6,9 +6,12 @@ events, and decoded only when somebody asks for them.
 
 from __future__ import annotations
 
+import math
+import sys
 from array import array
 from collections import deque
 from collections.abc import Iterator
+from operator import attrgetter
 
 import msgspec
 
@@ -17,6 +20,7 @@ from coreto.journal.traffic_events import AnyTraffic, Traffic
 PAGE_BYTES = 64 * 1024
 """A page is full at this size; the oldest page is dropped as a whole."""
 
+_time = attrgetter("time")
 _encode_into = msgspec.msgpack.Encoder().encode_into
 _decode = msgspec.msgpack.Decoder[AnyTraffic](AnyTraffic).decode
 
@@ -26,6 +30,9 @@ class _Page:
         self._encoded = bytearray()
         self._ends = array("L")
         """The offset at which each message ends."""
+        self.earliest = math.inf
+        self.latest = -math.inf
+        """The times of its messages, which arrive only roughly in order."""
 
     @property
     def size(self) -> int:
@@ -39,6 +46,8 @@ class _Page:
         previous_size = len(self._encoded)
         _encode_into(message, self._encoded, -1)
         self._ends.append(len(self._encoded))
+        self.earliest = min(self.earliest, message.time)
+        self.latest = max(self.latest, message.time)
         return len(self._encoded) - previous_size
 
     def complete(self) -> None:
@@ -74,9 +83,17 @@ class MessageBuffer:
             self._bytes -= oldest.size
             self._count -= oldest.count
 
-    def messages(self) -> list[Traffic]:
-        """Return all messages, oldest first."""
-        return [message for page in self._pages for message in page.messages()]
+    def messages(self, since: float = -math.inf, until: float = math.inf, count: int = sys.maxsize) -> list[Traffic]:
+        """Return the latest `count` messages between two times, ordered by time. Only the pages that may hold one of
+        them are decoded."""
+        found: list[Traffic] = []
+        for page in reversed(self._pages):
+            if page.latest >= since and page.earliest <= until:
+                found[:0] = [message for message in page.messages() if since <= message.time <= until]
+                if len(found) >= count:
+                    found = sorted(found, key=_time)[-count:]
+                    since = found[0].time
+        return sorted(found, key=_time)
 
     def _has_too_many(self) -> bool:
         """Whether to drop the oldest page: the buffer is too large, or `limit` messages would remain without it."""

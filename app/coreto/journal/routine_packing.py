@@ -15,7 +15,8 @@ import math
 import re
 import zlib
 from array import array
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
+from functools import lru_cache
 from itertools import accumulate, pairwise
 
 import msgspec
@@ -35,6 +36,8 @@ BYTES_OF_EVENT_MIN = 2
 SHAPE_BYTES_MAX = 1_000
 UNPACKED_BYTES_MAX = 1_000_000
 """These three limit the memory that a line of an untrusted file can take. A real event takes five bytes or more."""
+SHAPES_KEPT = 512
+"""How many decoded shapes are remembered. Neighbouring lines have mostly the same ones."""
 LINKS_MAX = 1_000
 """Maximum pairs of roles whose latest ack is remembered."""
 
@@ -58,8 +61,9 @@ class _Columns(msgspec.Struct, array_like=True):
     from the previous event of the same run of a role. A time is the 64 bits of its float, read as an integer.
     """
 
-    shapes: list[Sent | Received]
-    """Their `id` and `message` lack the final number. Their `app` is 0.0 if the events have one, and otherwise None."""
+    shapes: list[msgspec.Raw]
+    """Each is a `Sent` or a `Received`. Its `id` and `message` lack the final number. Its `app` is 0.0 if the events
+    have one, and otherwise None."""
     shape: list[int]
     """The position of the event's shape in `shapes`."""
     time: list[int]
@@ -72,6 +76,7 @@ class _Columns(msgspec.Struct, array_like=True):
 
 
 _decode_columns = msgspec.msgpack.Decoder(_Columns).decode
+_decode_shape = lru_cache(SHAPES_KEPT)(msgspec.msgpack.Decoder(Sent | Received).decode)
 
 
 class Packer:
@@ -142,7 +147,7 @@ def _packed(events: Sequence[Sent | Received]) -> Routine | None:
         ahead_column.append(ahead - previous_ahead)
         number_column.append(number - previous_number)
     columns = _Columns(
-        shapes=list(shapes),
+        shapes=[msgspec.Raw(msgspec.msgpack.encode(shape)) for shape in shapes],
         shape=shape_column,
         time=_differences(times),
         clock=_differences([event.clock for event in events]),
@@ -165,8 +170,8 @@ def _has_packable_counters(event: Sent | Received) -> bool:
     return id_ends_with_stamp and are_in_range and event.app != 0
 
 
-def _are_small(shapes: list[Sent | Received]) -> bool:
-    return all(len(msgspec.msgpack.encode(shape)) <= SHAPE_BYTES_MAX for shape in shapes)
+def _are_small(shapes: list[msgspec.Raw]) -> bool:
+    return max(map(len, shapes), default=0) <= SHAPE_BYTES_MAX
 
 
 def unpacked(line: Routine) -> list[Event]:
@@ -180,37 +185,43 @@ def unpacked(line: Routine) -> list[Event]:
             raise msgspec.DecodeError("`packed` is incomplete")
         if not _are_small(columns.shapes):
             raise msgspec.DecodeError("a shape is too long")
-        return list(_events(columns))
+        return _events(columns)
     except (zlib.error, IndexError, OverflowError, ValueError) as error:
         raise msgspec.DecodeError(f"routine: {error}") from None
 
 
-def _events(columns: _Columns) -> Iterator[Event]:
-    shapes = [columns.shapes[index] for index in columns.shape]
+def _events(columns: _Columns) -> list[Event]:
+    shapes = list(map(_decode_shape, map(bytes, columns.shapes)))
     times = list(accumulate(columns.time))
     app_times = []
-    numbers = []
-    previous_by_run: dict[str, tuple[int, int]] = {}
-    for shape, time, ahead_step, number_step in zip(shapes, times, columns.ahead, columns.number, strict=True):
-        previous_ahead, previous_number = previous_by_run.get(shape.id, (0, 0))
-        ahead = previous_ahead + ahead_step
-        number = previous_number + number_step
-        previous_by_run[shape.id] = (ahead, number)
+    ids = []
+    previous_by_run = dict.fromkeys([shape.id for shape in shapes], (0, 0))
+    shape_column = [shapes[index] for index in columns.shape]
+    for shape, time, ahead_step, number_step in zip(shape_column, times, columns.ahead, columns.number, strict=True):
+        run = shape.id
+        ahead, number = previous_by_run[run]
+        ahead += ahead_step
+        number += number_step
+        previous_by_run[run] = (ahead, number)
         app_times.append(time + ahead)
-        numbers.append(number)
+        ids.append(f"{run}{number}")
     clocks = accumulate(columns.clock)
     stamps = accumulate(columns.stamp)
-    rows = zip(shapes, _integers_as_floats(times), _integers_as_floats(app_times), numbers, clocks, stamps, strict=True)
-    for shape, event_time, app_time, number, clock, stamp in rows:
-        yield replace(
+    seconds = _integers_as_floats(times)
+    app_seconds = _integers_as_floats(app_times)
+    rows = zip(shape_column, seconds, app_seconds, ids, clocks, stamps, strict=True)
+    return [
+        replace(
             shape,
             time=event_time,
             app=None if shape.app is None else app_time,
             clock=clock,
             stamp=stamp,
-            id=f"{shape.id}{number}",
+            id=event_id,
             message=f"{shape.message}{stamp}" if shape.message else "",
         )
+        for shape, event_time, app_time, event_id, clock, stamp in rows
+    ]
 
 
 def _differences(numbers: Sequence[int]) -> list[int]:

@@ -4,6 +4,8 @@ memory for commands such as `/why`."""
 from __future__ import annotations
 
 import itertools
+import math
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -89,11 +91,12 @@ class EventRing:
         """Return the events that are not about messages or applied log entries, ordered by time."""
         return self._state_events.latest(count_of_each_kind)
 
-    def events(self) -> list[Event]:
-        """Return all events, ordered by time."""
+    def events(self, since: float = -math.inf, until: float = math.inf, count: int = sys.maxsize) -> list[Event]:
+        """Return the latest `count` events between two times, ordered by time."""
         with self._lock:
-            traffic = self._traffic.messages()
-        return sorted([*self._state_events.latest(), *self._rare_messages.latest(), *traffic], key=_time)
+            traffic = self._traffic.messages(since, until, count)
+        others = [*self._state_events.latest(), *self._rare_messages.latest()]
+        return sorted([*(event for event in others if since <= event.time <= until), *traffic], key=_time)[-count:]
 
 
 def _time(event: Event) -> float:

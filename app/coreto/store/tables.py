@@ -67,9 +67,8 @@ class StoredTables:
 
         With the key columns (a, b), `prefix=(1,)` and `after=(1, 5)` give `WHERE a = 1 AND (b) > (5)`.
         """
-        keys, values = TABLES[table]
-        conditions = [f"{column} = ?" for column in keys[: len(prefix)]]
-        parameters: list[str | int | float] = list(prefix)
+        parameters = list(prefix)
+        bounds = []
         for bound, comparison in ((after, ">"), (before, "<")):
             if not bound:
                 continue
@@ -77,13 +76,10 @@ class StoredTables:
             # from the first one with a = 1, instead of jumping to b = 5.
             extends_prefix = len(bound) > len(prefix) and bound[: len(prefix)] == prefix
             skipped_columns = len(prefix) if extends_prefix else 0
-            columns = keys[skipped_columns : len(bound)]
-            conditions.append(f"({', '.join(columns)}) {comparison} ({', '.join('?' * len(columns))})")
-            parameters.extend(bound[skipped_columns:])
-        where = f" WHERE {' AND '.join(conditions)}" if conditions else ""
-        order = ", ".join(f"{column} DESC" if reverse else column for column in keys)
-        sql = f"SELECT {', '.join((*keys, *values))} FROM {table}{where} ORDER BY {order} LIMIT ?"
-        key_columns = len(keys)
+            bounds.append((skipped_columns, len(bound), comparison))
+            parameters += bound[skipped_columns:]
+        sql = _scan_statement(table, len(prefix), tuple(bounds), reverse)
+        key_columns = len(TABLES[table][0])
         return [(row[:key_columns], row[key_columns:]) for row in self._connection.execute(sql, (*parameters, limit))]
 
     def write(self, changes: Iterable[TableWrite]) -> None:
@@ -159,3 +155,19 @@ def _delete_statement(table: str, prefix: str = "") -> str:
 
 def _all_equal_condition(columns: tuple[str, ...]) -> str:
     return " AND ".join(f"{column} = ?" for column in columns)
+
+
+@cache
+def _scan_statement(table: str, prefix_length: int, bounds: tuple[tuple[int, int, str], ...], reverse: bool) -> str:
+    """Return the query of `scan`. Each bound has the start and the end of a slice of the key columns, and an operator.
+
+    Building it takes longer than a small scan, and counting a teacher's unread messages takes thousands of those.
+    """
+    keys, values = TABLES[table]
+    conditions = [f"{column} = ?" for column in keys[:prefix_length]]
+    for start, end, comparison in bounds:
+        columns = keys[start:end]
+        conditions.append(f"({', '.join(columns)}) {comparison} ({', '.join('?' * len(columns))})")
+    where = f" WHERE {' AND '.join(conditions)}" if conditions else ""
+    order = ", ".join(f"{column} DESC" if reverse else column for column in keys)
+    return f"SELECT {', '.join((*keys, *values))} FROM {table}{where} ORDER BY {order} LIMIT ?"

@@ -235,6 +235,12 @@ REASONS = {
 def describe_event(event: Event) -> str:
     """Return the sentence for an event, without its lane and time."""
     match event:
+        # An export describes a million messages and applied entries, and `_placeholder_values` is slow.
+        case Message():
+            return _(SENTENCES[type(event), ""], who=event.lane, peer=event.peer, cargo=_message_summary(event))
+        case ev.Applied(first=first):
+            last = first + len(event.entries) - 1
+            return _(SENTENCES[ev.Applied, ""], who=event.name or event.lane, first=first, last=last)
         case ev.FaultChanged():
             return fault_of(event).describe(event)
         case ev.ClockRound():
@@ -367,8 +373,6 @@ def _placeholder_values(event: Event) -> dict[str, Any]:
             fields["last"] = first + len(entries) - 1
         case ev.DiskRoom(free=free):
             fields["room"] = free // 1024**2
-        case ev.Sent() | ev.Received():
-            fields["cargo"] = _message_summary(event)
     if "seconds" in fields:
         seconds = fields["seconds"]
         fields["time"] = write_duration(round(seconds, 3))
@@ -424,7 +428,7 @@ def _describe_clock_round(event: ev.ClockRound) -> str:
     return _("{who} compared {count} clocks in round {number}", **fields)
 
 
-def _message_summary(event: ev.Sent | ev.Received) -> str:
+def _message_summary(event: Message) -> str:
     if event.pattern:
         return f"{_tapped_message_label(event)} {getattr(event, 'payload', '')}".rstrip()
     if event.first:

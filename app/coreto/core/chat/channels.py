@@ -132,9 +132,10 @@ def read_positions(tables: Tables, rows: Iterable[tuple[Key, Value]]) -> dict[st
             continue
         position = ReadPosition._make(map(int, value))
         # Before version 8, a user who read a channel before and after its renaming got a row for each name. Merge them.
-        other = positions.get(conversation, ReadPosition())
-        newest = other if other.changed > position.changed else position
-        positions[conversation] = newest._replace(read=max(other.read, position.read))
+        if other := positions.get(conversation):
+            newest = other if other.changed > position.changed else position
+            position = newest._replace(read=max(other.read, position.read))
+        positions[conversation] = position
     return positions
 
 

@@ -70,9 +70,11 @@ class ClusterEvents:
         """Return the latest events that match a request, oldest first."""
         if request.of_each_kind:
             return self._ring.state_events(max(1, min(request.count, HISTORY_EVENTS_MAX)))
-        events = self._ring.events() if request.traffic or request.index else self._ring.state_events()
-        events = [event for event in events if request.since <= event.time <= request.until]
-        if request.index:
-            events = events_about_entries(events, [request.index])
         count = max(1, min(request.count, EVENTS_PER_REPLY_MAX))
+        if request.index:
+            events = events_about_entries(self._ring.events(request.since, request.until), [request.index])
+        elif request.traffic:
+            events = self._ring.events(request.since, request.until, count)
+        else:
+            events = [event for event in self._ring.state_events() if request.since <= event.time <= request.until]
         return events[-count:]

@@ -10,6 +10,7 @@ from typing import Literal
 
 from coreto.journal.event import Event
 from coreto.journal.events_on_disk import StoredEvents, between
+from coreto.journal.file import store_events
 from coreto.journal.tapped_events import is_tapped
 from coreto.page.timeline.chapters import Chapter
 from coreto.texts import LANGUAGES, speaking
@@ -56,8 +57,11 @@ def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[
     )
     from coreto.views.picture.series import Readings
 
+    # A diagram sorts a whole list, but only the blocks around its window if the events are stored.
+    stored = events if isinstance(events, StoredEvents) else store_events(events)
+
     def diagram(time: float, window: Window) -> dict[str, object]:
-        selection = select_events(events, DiagramFilter(window=Window(window.since, window.until, last=window.last)))
+        selection = select_events(stored, DiagramFilter(window=Window(window.since, window.until, last=window.last)))
         return _in_each_language(time, lambda: svg_of(selection))
 
     try:

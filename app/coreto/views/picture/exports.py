@@ -50,10 +50,15 @@ def json_lines(steps: Iterable[Step], header: Header) -> Iterator[str]:
     """Yield a journal whose events have the additional field `vector`."""
     encode = msgspec.json.Encoder().encode
     yield f"{encode(header).decode()}\n"
-    # The field takes the place of the event's closing brace.
-    lines = (b'%b,"vector":%b}\n' % (encode(event)[:-1], encode(clock)) for event, clock in with_vector_clocks(steps))
-    while part := b"".join(islice(lines, LINES_PER_PART)):
-        yield part.decode()
+    clocked_events = with_vector_clocks(steps)
+    while True:
+        pieces: list[bytes] = []
+        for event, clock in islice(clocked_events, LINES_PER_PART):
+            # The field takes the place of the event's closing brace.
+            pieces += (encode(event)[:-1], b',"vector":', encode(clock), b"}\n")
+        if not pieces:
+            return
+        yield b"".join(pieces).decode()
 
 
 def shiviz_log(steps: Iterable[Step]) -> Iterator[str]:
