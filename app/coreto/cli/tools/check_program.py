@@ -11,13 +11,14 @@ import argparse
 import os
 import shlex
 import sys
+import time
 from collections.abc import Callable, Iterator
 from itertools import pairwise
 from pathlib import Path
 
 import msgspec
 
-from coreto.cli.printing import fail, say, show_lines
+from coreto.cli.printing import CountingLine, columns, fail, say, show_lines
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE
 from coreto.cli.viewing.journal_output import header
 from coreto.journal.file import JournalFile
@@ -195,7 +196,13 @@ def _run_check(job: CheckJob, options: argparse.Namespace) -> CheckReport:
         return msgspec.structs.replace(check_by_hand(job), command=f"{command} --by-hand")
     if options.words:
         command += " -- " + " ".join(map(_quoted, options.words))
-    return msgspec.structs.replace(run_enclosed(job), command=command)
+    started_at = time.monotonic()
+    with CountingLine(sys.stderr) as line:
+
+        def show_step(text: str) -> None:
+            line.show(f"{time.monotonic() - started_at:.0f} s  {text}"[: columns(sys.stderr) - 1])
+
+        return msgspec.structs.replace(run_enclosed(job, show_step), command=command)
 
 
 def _flags_to_repeat(options: argparse.Namespace) -> Iterator[str]:
@@ -219,12 +226,14 @@ def _quoted(word: str) -> str:
 
 
 def _save_journal(report: CheckReport) -> str:
-    """Save the journal of a failed check. Return the name of the file, or an empty string if nothing was saved."""
+    """Save the journal of a failed check, in place of the previous one. Return the name of the file, or an empty string
+    if nothing was saved."""
     events = events_of(report)
-    if not events or all(verdict.result == "ok" for verdict in report.verdicts):
+    if not events or not report.problems:
         return ""
     path = Path(f"check-{report.seed}.jsonl")
     try:
+        path.unlink(missing_ok=True)
         file = JournalFile(path, header("check"), say)
     except OSError:
         return ""

@@ -80,6 +80,10 @@ class Exited(RecordEntry, frozen=True, kw_only=True, tag="ended"):
     reason: str = ""
     is_check_at_fault: bool = msgspec.field(default=False, name="is_ours")
     """Whether the checker's limits or environment may have caused the exit, in which case the program isn't blamed."""
+    error: str = ""
+    """The last error that the program printed, with its file and line. A thread's error need not end the program."""
+    lines: tuple[str, ...] = ()
+    """The last lines that it printed."""
 
 
 class CheckerAction(RecordEntry, frozen=True, kw_only=True, tag="act"):

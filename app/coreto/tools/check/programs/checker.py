@@ -95,17 +95,24 @@ class CheckResources(NamedTuple):
         return f"tcp://{LOOPBACK}:{self.base_port + offset}"
 
 
-def run_check(job: CheckJob, folder: Path, make_operator: MakeOperator = None) -> CheckReport:
+def run_check(
+    job: CheckJob,
+    folder: Path,
+    make_operator: MakeOperator = None,
+    on_step: Callable[[str], object] = lambda text: None,
+) -> CheckReport:
     """Run a check and return the report. `folder` is for the files of the programs.
 
     `make_operator` creates the object that operates the client under test; by default, a `TypingOperator`. With
-    `--by-hand` a person starts the client, so the report lists no restrictions.
+    `--by-hand` a person starts the client, so the report lists no restrictions. `on_step` gets a sentence at the
+    beginning of each step.
     """
     started_at = time.monotonic()
     meter = make_meter(enclosed=job.enclosed)
-    report = CheckReport(job.kind, job.seed, start_time=time.time())
+    report = CheckReport(job.kind, job.seed, start_time=time.time(), edition=job.edition.name, only=job.only)
     meter.start()
     recorder = CheckRecorder(meter, job.timeout_factor, keeps_output=job.kind in ("client", "pair"))
+    recorder.on_step = on_step
     error_text = ""
     restrictions: list[str] = []
     try:

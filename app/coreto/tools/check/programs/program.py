@@ -25,6 +25,7 @@ from coreto.output.control_characters import without_escapes
 from coreto.texts import _
 from coreto.tools.check.program_record import Exited, PrintedText, TypedLine, error_lines
 from coreto.tools.check.programs.limits import ProcessTree, ProgramLimits
+from coreto.tools.check.programs.printed_errors import located_error, own_lines
 from coreto.tools.check.programs.recorder import CheckRecorder
 from coreto.tools.check.programs.shell import ON_WINDOWS, CommandError
 
@@ -71,6 +72,7 @@ class Program:
         self.exceeded_limit = ""
         """The limit for which the program was killed."""
         self._recorder = recorder
+        self._latest_output = ""
         self._was_stopped_by_checker = False
         """Whether the checker killed the program on purpose."""
         self._has_started = False
@@ -177,6 +179,7 @@ class Program:
         while raw := _read_some(self._output):
             text = without_escapes(decoder.decode(raw))
             self.screen = (self.screen + text)[-READ_BYTES:]
+            self._latest_output = (self._latest_output + text)[-READ_BYTES:]
             self.printed_at = time.monotonic()
             self._recorder.add(PrintedText(time=0.0, program=self.name, text=text))
         with contextlib.suppress(subprocess.TimeoutExpired):
@@ -184,7 +187,14 @@ class Program:
         if not self.exceeded_limit:
             reason = "" if self._was_stopped_by_checker else self._exit_description()
             self._recorder.add(
-                Exited(time=0.0, program=self.name, reason=reason, is_check_at_fault=is_environment_error(reason))
+                Exited(
+                    time=0.0,
+                    program=self.name,
+                    reason=reason,
+                    is_check_at_fault=is_environment_error(reason),
+                    error=located_error(self._latest_output),
+                    lines=own_lines(self._latest_output),
+                )
             )
 
     def _exit_description(self) -> str:

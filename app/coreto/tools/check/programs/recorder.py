@@ -60,6 +60,8 @@ class CheckRecorder:
         """`timeout_factor` is the value of `--patience`. `keeps_output`: whether the rules need what programs print."""
         self.on_poll: Callable[[], None] = lambda: None
         """Called repeatedly during every wait. The stand-in broker has no thread, so it relays messages here."""
+        self.on_step: Callable[[str], object] = lambda text: None
+        """Called at the beginning of each step, with a sentence for the progress line."""
         self._timeout_factor = timeout_factor
         self._keeps_output = keeps_output
         self._meter = meter

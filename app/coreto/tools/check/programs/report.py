@@ -100,6 +100,25 @@ class CheckReport(msgspec.Struct, frozen=True):
     """The command that repeats this check."""
     dialect: str = ""
     """The content of a dialect file for the program, or an empty string if the program needs none."""
+    edition: str = DEFAULT_EDITION
+    only: tuple[str, ...] = ()
+    """The rules that the user asked for; empty means all."""
+
+    @property
+    def advice(self) -> list[ProgramVerdict]:
+        """The optional rules that the program does not follow, unless the user has asked about them."""
+        return [
+            verdict
+            for verdict in self.verdicts
+            if verdict.result == "fragile" and not ALL_RULES[verdict.rule].demands and verdict.rule not in self.only
+        ]
+
+    @property
+    def problems(self) -> list[ProgramVerdict]:
+        """The verdicts that need the user's attention."""
+        advice = self.advice
+        results = ("wrong", "fragile", "no verdict")
+        return [verdict for verdict in self.verdicts if verdict.result in results and verdict not in advice]
 
     def count(self, result: str) -> int:
         """Return the number of rules with this result."""

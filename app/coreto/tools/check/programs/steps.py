@@ -61,6 +61,12 @@ def _run_until_certain(job: CheckJob, step: CheckStep, recorder: CheckRecorder) 
     concerned = tuple(needed_rules(job).intersection(step.rules))
     if step.rules and not concerned:
         return
+    rules = [rule for rule in RULES[job.kind] if rule.number in concerned]
+    if rules:
+        numbers = ", ".join(rule.number for rule in rules)
+        recorder.on_step(_("Testing {rules}: {title}", rules=numbers, title=_(rules[0].title)))
+    else:
+        recorder.on_step(_("Starting the program, and testing its first requests"))
     for attempts_left in reversed(range(step.tries)):
         _run_step(step, recorder)
         if not attempts_left or not concerned or not recorder.was_busy:

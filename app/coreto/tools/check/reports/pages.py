@@ -17,12 +17,16 @@ from coreto.tools.check.classes.grades import Grade
 from coreto.tools.check.classes.group import GroupResults, Report
 from coreto.tools.check.reports import reading, tables
 from coreto.tools.check.reports.drawing import picture_of_verdict
+from coreto.tools.check.reports.last_words import last_words
 from coreto.tools.check.reports.text_report import (
+    ADVICE_MARK,
     EXPLAINED_RESULTS,
     PROPOSAL,
+    advice_of,
     decision_sentence,
     error_lines,
     evidence_lines,
+    format_notice,
     headline,
     hints_for,
     summary,
@@ -96,10 +100,12 @@ def card(
     explanation = _explanation(verdict, report)
     picture = picture_of_verdict(verdict, report) if report else ""
     figure = f"<figure>{embed(picture)}</figure>" if picture else ""
-    is_open = verdict.result != "ok" or _is_decided_by_teacher(verdict)
-    mark_and_rule = tag("b", f"{_mark(verdict)} {verdict.rule}")
+    is_advice = verdict in advice_of(report)
+    is_open = (verdict.result != "ok" and not is_advice) or _is_decided_by_teacher(verdict)
+    mark_and_rule = tag("b", f"{ADVICE_MARK if is_advice else _mark(verdict)} {verdict.rule}")
+    css_class = "advice" if is_advice else _css_class(verdict)
     return (
-        f'<details class="{_css_class(verdict)}"{" open" if is_open else ""}{attributes}>'
+        f'<details class="{css_class}"{" open" if is_open else ""}{attributes}>'
         f"<summary>{mark_and_rule} {escape(headline(verdict))}{tag('span', verdict.part, 'soft')}</summary>"
         f'<div class="sides"><div>{explanation}</div>{figure}</div>{form}</details>'
     )
@@ -235,6 +241,11 @@ def _report(report: Report, write_card: Card) -> Iterator[str]:
         yield from (tag("p", remark) for remark in report.remarks)
         if report.stops:
             yield tag("h2", _("What stopped, and when")) + stops(report)
+    else:
+        yield tag("p", format_notice(report))
+        for words in last_words(report):
+            yield tag("h2", _("Last output from {program}", program=words.program))
+            yield f'<div class="stop">{tag("b", words.error)}{tag("p", words.step)}{block(words.lines)}</div>'
     for heading, results in _SECTIONS:
         if cards := [
             write_card(verdict, report) for result in results for verdict in report.verdicts if verdict.result == result

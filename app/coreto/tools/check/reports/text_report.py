@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import msgpack
 
 from coreto.texts import N_, _
 from coreto.tools.check.classes.group import Report
 from coreto.tools.check.program_record import ProgramMessage, body_of
-from coreto.tools.check.programs.report import CheckReport, exit_status
+from coreto.tools.check.programs.report import DEFAULT_EDITION, CheckReport, exit_status
+from coreto.tools.check.reports.last_words import last_words
 from coreto.tools.check.reports.reading import reading_lines
 from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.judging import ProgramVerdict
@@ -23,6 +24,7 @@ EXPLAINED_RESULTS = ("wrong", "fragile", "differs")
 INDENT = "      "
 HEADLINE_COLUMNS = 70
 """Width of a headline in columns."""
+ADVICE_MARK = "·"
 BYTES_SHOWN = 22
 BUSY_SHARE = 0.1
 """The computer counts as busy if programs waited for a CPU during more than this share of the check."""
@@ -50,9 +52,10 @@ def report_lines(report: Report, journal: str = "", *, is_narrow: bool = False) 
     if isinstance(report, SystemReport):
         yield from reading_lines(report)
         yield from _stop_lines(report)
+    advice = advice_of(report)
     for result in EXPLAINED_RESULTS:
         for verdict in report.verdicts:
-            if verdict.result == result:
+            if verdict.result == result and verdict not in advice:
                 yield from verdict_lines(
                     verdict, report, journal if isinstance(report, SystemReport) else "", is_narrow=is_narrow
                 )
@@ -70,14 +73,31 @@ def summary(report: Report) -> str:
     if report.error_text:
         return _("There is no verdict: {reason}", reason=report.error_text)
     phrases = []
+    advice = advice_of(report)
     for result in RESULTS:
-        if rules := [verdict.rule for verdict in report.verdicts if verdict.result == result]:
+        if rules := [verdict.rule for verdict in report.verdicts if verdict.result == result and verdict not in advice]:
             numbers = f" ({', '.join(rules)})" if result != "ok" else ""
             phrases.append(_(_COUNTS[result], count=len(rules)) + numbers)
     counts = ", ".join(phrases) or _("No rule applies to this program in this part of the assignment")
     if isinstance(report, SystemReport):
         counts = _("Assignment {edition}: {counts}", edition=report.edition, counts=counts)
     return f"{counts}. {report.seconds:g} s."
+
+
+def advice_of(report: Report | None) -> Sequence[AnyVerdict]:
+    return report.advice if isinstance(report, CheckReport) else ()
+
+
+def format_notice(report: CheckReport) -> str:
+    """Return the notice that a program is checked in the 2025 format, if it may have been written for another: the user
+    has chosen another edition, or the program sends messages and gets no further than the first rules."""
+    is_misunderstood = report.count("not reached") > report.count("ok") and report.record.messages("broker", sent=True)
+    if report.edition == DEFAULT_EDITION and not is_misunderstood:
+        return ""
+    return _(
+        "This check uses the 2025 message format. In 2026 each group designs its own: to check a project with your own "
+        "fields, run `coreto check system FOLDER`."
+    )
 
 
 def error_lines(report: Report) -> tuple[str, ...]:
@@ -216,6 +236,11 @@ def _system_lines(report: SystemReport) -> Iterator[str]:
 
 
 def _program_lines(report: CheckReport) -> Iterator[str]:
+    for words in last_words(report):
+        yield _("Last output from {program}", program=words.program)
+        yield from (f"{INDENT}{sentence}" for sentence in (words.error, words.step) if sentence)
+        yield from (f"{INDENT}│ {line}" for line in words.lines)
+        yield ""
     for action in report.record.actions("dialled")[:1]:
         yield f"{MARKS['fragile']} " + _(
             "The server binds port {port}, so Coreto connected to it directly. To work behind a broker, it must "
@@ -231,6 +256,25 @@ def _program_lines(report: CheckReport) -> Iterator[str]:
         yield ""
         yield INDENT + _("Save these lines as ours.toml, then run: coreto up --dialect ours.toml")
         yield ""
+    if notice := format_notice(report):
+        yield from (notice, "")
+    yield from _passed_lines(report)
+    if advice := [verdict.rule for verdict in report.advice]:
+        sentence = _(
+            "Optional advice: {rules}. To read it, add --only {rule}.", rules=", ".join(advice), rule=advice[0]
+        )
+        yield f"{ADVICE_MARK} {sentence}"
+
+
+def _passed_lines(report: CheckReport) -> Iterator[str]:
+    """Yield the rules that passed, with one line for each part of the assignment. A rule that spans several parts is
+    listed under the first."""
+    rules_by_part: dict[str, list[str]] = {}
+    for verdict in report.verdicts:
+        if verdict.result == "ok":
+            rules_by_part.setdefault(verdict.part.partition("; ")[0], []).append(verdict.rule)
+    for part in sorted(rules_by_part, key=lambda part: (not EVERY_RULE[rules_by_part[part][0]].demands, part)):
+        yield f"{MARKS['ok']} {part} ({', '.join(rules_by_part[part])})"
 
 
 def retry_command(report: CheckReport, rule: str) -> str:
@@ -313,7 +357,7 @@ def _whole_content(message: ProgramMessage) -> str:
 
 
 def _conditions(report: CheckReport) -> Iterator[str]:
-    if report.restrictions:
+    if report.restrictions and exit_status([report]) != 0:
         yield _("Limits during the check: {limits}.", limits=", ".join(report.restrictions))
     if exit_status([report]) != 0 and report.stalled_seconds > BUSY_SHARE * report.seconds:
         yield _("The machine was busy: programs waited {seconds} s for a CPU.", seconds=report.stalled_seconds)
