@@ -237,13 +237,14 @@ class System:
     """Two clients, two servers, broker, proxy and reference. The field `tick` is the Lamport clock; `serial` counts
     the requests of each program, and a reply repeats it."""
 
-    def __init__(self, form="msgpack", wire=None):
+    def __init__(self, form="msgpack", wire=None, *, replicates=False):
         self.wire = wire or Wire()
         self.form = form
         self.clocks = dict.fromkeys([*SERVERS, *CLIENTS, "reference"], 0)
         self.serials = dict(self.clocks)
         self.deaf = set()
         """Programs that ignore the Lamport timestamps that they receive."""
+        self.replicates = replicates
         self.work = {}
         self.publishing = {}
         self.asking = {}
@@ -290,6 +291,8 @@ class System:
             self._receive(server, client)
             if text:
                 self.publish(server, b"geral", op="post", text=text)
+            if text and self.replicates:
+                self.publish(server, b"servers", op="replicate", text=text)
             raw = self._answer(server, client)
             self.work[server][0].send(route, b"", raw)
             self.asking[client][1].send(b"", raw)

@@ -74,6 +74,10 @@ FINDINGS = {
     "silent": N_(
         "{host} stopped sending after {sent} messages, although it is still connected and not waiting for a reply."
     ),
+    "no_coordinator": N_(
+        "The coordinator, {host}, went down, and no server announced a new one in the next {seconds} s."
+    ),
+    "not_copied": N_("Accepted messages that were not seen to reach {host}: {count}. The first is “{text}”."),
     "two_coordinators": N_(
         "Two servers claim to be the coordinator: {peer} announced itself while {host} was still running, and there "
         "is no sign that {host} stepped down."
@@ -293,6 +297,18 @@ _FIXES = {
             "timeout."
         ),
     ),
+    "no_coordinator": (
+        N_(
+            "Give each request to the coordinator a timeout. When it expires, hold an election, and publish the "
+            "winner on the topic “servers”."
+        ),
+    ),
+    "not_copied": (
+        N_(
+            "For replication (part 5), send every accepted message to every other server. If they share a database "
+            "instead, the traffic can't show that."
+        ),
+    ),
     "two_coordinators": (N_("Make every server subscribe to the announcements and accept the announced coordinator."),),
     "no_heartbeat": (N_("Make {host} keep sending heartbeats for as long as it runs."),),
     "unheard": (
@@ -335,7 +351,7 @@ def _first_complete(texts: tuple[str, ...], fields: dict[str, str]) -> str:
 
 
 def _fields(finding: Found) -> dict[str, str]:
-    return finding.fields | dict(zip(("host", "peer"), finding.names, strict=False))
+    return {"count": str(finding.count)} | finding.fields | dict(zip(("host", "peer"), finding.names, strict=False))
 
 
 def _placeholders(text: str) -> list[str]:

@@ -66,11 +66,14 @@ class Spool:
         if last_line:
             yield last_line
 
+    def events(self) -> Iterator[Event]:
+        return map(msgspec.json.Decoder(AnyEvent).decode, self.lines())
+
     def latest(self) -> list[Event]:
         """Return all state events and the latest other events, ordered by time."""
         state_events: list[Event] = []
         traffic: deque[Event] = deque(maxlen=TRAFFIC_MAX)
-        for event in map(msgspec.json.Decoder(AnyEvent).decode, self.lines()):
+        for event in self.events():
             if isinstance(event, Traffic):
                 traffic.append(event)
             else:

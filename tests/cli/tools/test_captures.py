@@ -2,7 +2,10 @@
 
 import gzip
 import json
+import os
 import re
+import shlex
+from pathlib import Path
 from urllib.request import urlopen
 from xml.etree import ElementTree
 
@@ -243,3 +246,59 @@ def test_open_command_serves_a_packet_capture_over_http(capture):
                 assert page.status == 200
         finally:
             program.kill()
+
+
+@pytest.fixture
+def piped(monkeypatch, tmp_path):
+    """Make some bytes the standard input."""
+    with (tmp_path / "input").open("w+") as file:
+
+        def pipe(data):
+            os.pwrite(file.fileno(), data, 0)
+            monkeypatch.setattr("sys.stdin", file)
+
+        yield pipe
+
+
+@pytest.mark.parametrize("write", [pcap, pcapng])
+def test_stream_gives_the_summary_and_the_journal_of_the_same_file(ran, piped, tmp_path, write):
+    data = write(story())
+    (tmp_path / "run.pcap").write_bytes(data)
+    piped(data)
+    summaries, diagrams = [], []
+    for place, journal in (("-", tmp_path / "live.jsonl"), (tmp_path / "run.pcap", tmp_path / "file.jsonl")):
+        summaries.append(json.loads(ran("tap", place, "--json", "--journal", journal).out))
+        diagrams.append(ran("diagram", journal).out)
+    assert summaries[0] == summaries[1]
+    assert diagrams[0] == diagrams[1]
+    assert "beta" in diagrams[0]
+
+
+@pytest.mark.parametrize(
+    ("data", "sentence"),
+    [(b"", "ended before a capture began"), (b"12:00:01 IP localhost", "is not a pcap or pcapng capture")],
+)
+def test_stream_that_is_no_capture_gets_one_line(ran, piped, data, sentence):
+    piped(data)
+    (line,) = ran("tap", "-", status=1).err.splitlines()
+    assert sentence in line
+
+
+def test_stream_that_is_cut_off_is_summarized_up_to_there(ran, piped):
+    piped(pcap(story())[:-5])
+    assert ran("tap", "-", "--no-page").out.count("The capture is truncated after packet") == 1
+
+
+@pytest.mark.parametrize("language", ["en", "pt"])
+def test_commands_for_a_groups_report_work_as_printed(ran, tmp_path, monkeypatch, language):
+    page = (Path(__file__).parents[3] / "docs" / language / "report.md").read_text("utf-8")
+    commands = re.findall(r"^(?:sudo tcpdump .*\| )?coreto ((?:tap -|diagram|plot|export) .*)$", page, re.MULTILINE)
+    monkeypatch.chdir(tmp_path)
+    Path("input").write_bytes(pcap(story()))
+    with Path("input").open() as capture:
+        monkeypatch.setattr("sys.stdin", capture)
+        for line in commands:
+            ran(*shlex.split(line, comments=True))
+    election, plot = (Path(name).read_text("utf-8") for name in ("election.svg", "plot.svg"))
+    assert ("election" in election, "alfa" in election, "beta" in plot) == (True, True, True)
+    assert Path("run.html").stat().st_size > 0

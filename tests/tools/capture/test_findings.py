@@ -202,13 +202,14 @@ def test_server_without_heartbeats_is_reported_until_it_sends_one():
 
 
 def test_total_absence_of_heartbeats_is_reported_only_after_a_long_time():
-    system = System().chat(20, beating=[])
+    system = System(replicates=True).chat(20, beating=[])
     assert findings(system) == []
     assert len(findings(system.chat(170, beating=[]))) == 2
 
 
 @pytest.mark.parametrize("answered", [True, False])
-def test_name_that_never_resolves_is_reported_once(system, answered):
+def test_name_that_never_resolves_is_reported_once(answered):
+    system = System(replicates=True).chat()
     system.wire.dns(SERVERS["alfa"], "starting", answered=answered)
     for _again in range(3):
         for name in ("pubsub.lab.example", "pubsub", "late", "broker"):

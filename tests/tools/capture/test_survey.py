@@ -3,13 +3,18 @@
 import os
 import struct
 import threading
+from collections import Counter
 
 import msgpack
 import pytest
 
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.capture.files import read_capture
-from tests.support.captures import BEGAN, CLIENTS, ROLES, SERVERS, System, Wire, command, pcap
+from coreto.tools.capture.layout import SocketId
+from coreto.tools.capture.message import Host
+from coreto.tools.capture.survey.programs import join_sockets
+from coreto.tools.capture.survey.sockets import ObservedSocket
+from tests.support.captures import BEGAN, BROKER, CLIENTS, ROLES, SERVERS, System, Wire, command, pcap
 from tests.tools.capture.systems import HERE, moved, plain_proxy
 
 pytestmark = pytest.mark.processes
@@ -191,3 +196,26 @@ def test_idle_server_with_only_dealer_sockets_is_not_mistaken_for_a_client(read)
     lines[0][0].send(b"ana", b"", b"none")
     front.send(b"", b"none")
     assert roles(read(wire.packets))["beta"] == "server"
+
+
+@pytest.mark.parametrize("is_by_elimination", [False, True])
+def test_port_whose_owner_rests_on_a_single_vote_stays_unknown(is_by_elimination):
+    hosts = {}
+
+    def socket(kind, peer=None, **fields):
+        new_socket = ObservedSocket(SocketId(HERE, 5570 + len(hosts), len(hosts)), HERE, kind, peer, **fields)
+        hosts[new_socket] = Host(kind, HERE)
+        return new_socket
+
+    port = socket("REP")
+    broker = Host("broker", BROKER)
+    s1, s2, s3 = (socket("REP", broker, has_replied=True) for _server in range(3))
+    if is_by_elimination:
+        # The port is s1's. s2 and s3 ask it once, but the clock of s2's request happens to continue that of s1.
+        for voted in (s1, s3):
+            request = socket("REQ", hosts[port], ballots=1, votes=Counter([voted]), in_other_programs={port})
+            port.in_other_programs.add(request)
+    else:
+        port.ballots = port.votes[s2] = 1
+    programs = join_sockets({host: socket for socket, host in hosts.items()}, "servers")
+    assert programs[port.id] not in [programs[server.id] for server in (s1, s2, s3)]

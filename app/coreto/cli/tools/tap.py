@@ -1,8 +1,8 @@
 """`coreto tap FILE`: reads a packet capture of any ZeroMQ system, and reports the role of each program and likely bugs.
 
 `.proto` files let it decode Protocol Buffers, and `check.toml` corrects its guesses. If the argument is a Docker
-Compose project, `tap_project` runs it instead. `coreto diagram`, `plot`, `export` and `open` read captures through
-`journal_of`.
+Compose project, `tap_project` runs it instead; if it is `-`, `tap_stream` reads standard input. `coreto diagram`,
+`plot`, `export` and `open` read captures through `journal_of`.
 """
 
 from __future__ import annotations
@@ -18,13 +18,15 @@ import msgspec
 from coreto.cli.printing import CountingLine, say
 from coreto.cli.statuses import DONE, USAGE, CommandError, refuse_flags
 from coreto.cli.tools.tap_summary import print_summary
-from coreto.cli.viewing.journal_output import header
+from coreto.cli.viewing.journal_output import header, journal_to, say_how_to_open
 from coreto.journal.event import Event
 from coreto.journal.file import Header
 from coreto.journal.sink import Sink
 from coreto.texts import _
 from coreto.texts.user_text import reason_of
+from coreto.tools.capture.corrections import Corrections
 from coreto.tools.capture.files import read_capture, read_corrections, read_protos
+from coreto.tools.capture.formats.schema import Schema
 from coreto.tools.capture.recent_events import RecentEvents
 from coreto.tools.capture.tap import Tap
 
@@ -36,7 +38,7 @@ GARBAGE_OBJECTS = 50_000
 """The garbage collector's threshold while a capture is read. Messages make few reference cycles, so collecting as often
 as usual only costs time."""
 COMPOSE_ENDINGS = (".yml", ".yaml")
-PROJECT_FLAGS = ("file", "profile", "publish", "seconds", "time-limit", "memory", "no-page", "journal", "plain")
+PROJECT_FLAGS = ("file", "profile", "publish", "seconds", "time-limit", "memory", "plain")
 
 
 def run_tap(options: argparse.Namespace) -> int:
@@ -51,33 +53,47 @@ def run_tap(options: argparse.Namespace) -> int:
 
         return tap_project.run(options)
     refuse_flags(_("a capture"), {f"--{name}": getattr(options, name.replace("-", "_")) for name in PROJECT_FLAGS})
+    if options.place == "-":
+        if options.more:
+            raise CommandError(_("Give one project, or the files of one capture."), USAGE)
+        from coreto.cli.tools import tap_stream
+
+        return tap_stream.run(options, *_read_settings(Path(), options))
+    refuse_flags(_("a capture"), {"--no-page": options.no_page})
     paths = [Path(file) for file in (options.place, *options.more)]
-    print_summary(read_captures(paths, options).summary(), options.json)
+    with journal_to(options.journal, "tap") as sink:
+        tap = read_captures(paths, options, sink if options.journal else None)
+    print_summary(tap.summary(), options.json)
+    if options.journal:
+        say_how_to_open(options.journal)
     return DONE
 
 
-def read_captures(paths: Sequence[Path], options: argparse.Namespace, sink: Sink | None = None) -> Tap:
-    """Read captures with the `.proto` files and the `check.toml` of `--project`, or else with those beside them."""
-    capture_folder = paths[0].parent
+def _read_settings(capture_folder: Path, options: argparse.Namespace) -> tuple[Schema, Corrections]:
+    """Read the `.proto` files and the `check.toml` of `--project`, or else those beside the capture."""
     project = Path(options.project) if getattr(options, "project", None) else None
     if project and not project.is_dir():
         raise CommandError(_("{folder} is not a folder.", folder=project), USAGE)
     proto_paths = [Path(file) for file in getattr(options, "proto", None) or ()]
     if not proto_paths:
         proto_paths = [project] if project else sorted(capture_folder.glob("*.proto"))
-    protos = read_protos(proto_paths)
-    corrections = read_corrections(project or capture_folder)
+    return read_protos(proto_paths), read_corrections(project or capture_folder)
+
+
+def read_captures(paths: Sequence[Path], options: argparse.Namespace, sink: Sink | None = None) -> Tap:
+    protos, corrections = _read_settings(paths[0].parent, options)
     progress_line = CountingLine(sys.stderr)
+
+    def show_progress(size: int, is_last_pass: bool) -> None:
+        if is_last_pass:
+            progress_line.show(_("Reading the capture: {size} MiB", size=size >> 20))
+        else:
+            progress_line.show(_("Identifying the programs: {size} MiB", size=size >> 20))
+
     thresholds = gc.get_threshold()
     gc.set_threshold(GARBAGE_OBJECTS)
     try:
-        return read_capture(
-            paths,
-            sink,
-            protos=protos,
-            corrections=corrections,
-            progress=lambda count: progress_line.show(_("Messages read: {count}", count=count)),
-        )
+        return read_capture(paths, sink, protos=protos, corrections=corrections, progress=show_progress)
     finally:
         gc.set_threshold(*thresholds)
         progress_line.clear()

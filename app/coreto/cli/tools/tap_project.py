@@ -91,7 +91,7 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
     with _showing_progress() as report:
         project_run.build(report, say)
     if not options.no_page:
-        page = ProjectPage(project, lambda: write_page(spool.latest(), title), say)
+        page = ProjectPage(project, project_run.now, lambda: write_page(spool.latest(), title), say)
         stack.callback(page.stop)
         sinks.append(page.record)
         project.show_page = page.show

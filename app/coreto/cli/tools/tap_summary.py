@@ -19,7 +19,7 @@ from coreto.journal.tapped_sentences import GUESSES, ROLE_NAMES
 from coreto.output.render import render
 from coreto.output.results import Column, Rows
 from coreto.texts import _
-from coreto.tools.capture.coverage_sentences import describe_examined, describe_no_finding
+from coreto.tools.capture.coverage_sentences import describe_coordinator, describe_examined, describe_no_finding
 from coreto.tools.capture.formats.payloads import FORMATS
 from coreto.tools.capture.summary import HostSummary, Summary
 
@@ -101,12 +101,7 @@ def _inference_lines(summary: Summary) -> Iterator[str]:
     if other_fields := [name for name in summary.lamport_fields if name != summary.lamport]:
         field = _("{field}, or {others} in some messages", field=field, others=", ".join(other_fields))
     yield _("Lamport field: {field} ({why})", field=field, why=sentence_for_code(GUESSES, summary.lamport_reason))
-    if summary.coordinator is None:
-        yield _("Coordinator: unknown (no announcement was seen)")
-    else:
-        yield _(
-            "Coordinator: {name} (per the latest announcement)", name=_marked_if_inferred(summary.coordinator, False)
-        )
+    yield describe_coordinator(summary)
 
 
 def _announcement_lines(summary: Summary) -> Iterator[str]:

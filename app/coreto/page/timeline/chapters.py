@@ -27,7 +27,13 @@ ONE_COMMAND_SECONDS = 0.25
 """Faults that begin within this time are one chapter, like the cuts of one partition."""
 CLOCK_FAULTS = ("skew", "drift")
 FINDING_TITLE_MAX = 70
-FINDING_TABS = {"two_coordinators": "election", "clock_fell": "lamport", "clock_ignored": "lamport"}
+FINDING_TABS = {
+    "no_coordinator": "election",
+    "two_coordinators": "election",
+    "not_copied": "copies",
+    "clock_fell": "lamport",
+    "clock_ignored": "lamport",
+}
 """The tab that shows each kind of finding; all others open the overview."""
 
 

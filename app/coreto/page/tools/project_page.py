@@ -1,4 +1,4 @@
-"""The web interface for a project running under the tap. The project runs elsewhere, so this process can serve it.
+"""The web interface for a running system under the tap. The project runs elsewhere, so this process can serve it.
 
 *Fault keys* are the web interface's buttons that inject faults; each sends a command such as `/kill`.
 """
@@ -19,39 +19,59 @@ from coreto.page.tools.tapped_details import TappedDetails
 from coreto.page.web.access_keys import AccessLevel, Keys
 from coreto.page.web.open_browser import open_browser
 from coreto.page.web.prompt_route import ANSWERS_KEPT, REFUSED
-from coreto.page.web.routes import Answer, Content, Route, RouteCall
+from coreto.page.web.routes import Answer, Content, Route, RouteCall, ServerPart, json_line
 from coreto.page.web.server import PageServer
 from coreto.prompt.tap.project_commands import TappedProject
 from coreto.texts import ExplainedError, _, speaking
 
 
-class ProjectPage(TappedDetails):
+class ProjectPage(ServerPart):
     """Serves the web interface on loopback from construction until `stop`, and runs the commands from its fault
     buttons.
 
-    It also acts as a `ServerPart`: it streams decoded messages and log lines to browsers, and provides the export
-    route.
+    It also acts as a `ServerPart`: it provides the export route.
     """
 
-    def __init__(self, project: TappedProject, export: Callable[[], str], report_error: Callable[[str], None]) -> None:
-        """`export` returns the run as one HTML file. `report_error` shows an error message to the user."""
-        super().__init__()
+    def __init__(
+        self,
+        project: TappedProject | None,
+        now: Callable[[], float],
+        export: Callable[[], str],
+        report_error: Callable[[str], None],
+    ) -> None:
+        """`project` is None if Coreto only reads a capture. `now` reads the clock of the events. `export` returns the
+        run as one HTML file. `report_error` shows an error message to the user."""
+        self._only_watches = project is None
+        self._now = now
         self._export = export
-        self._feed = Feed(project.run.now)
-        # A feed keeps messages only while it is read, and a user who opens the web interface late wants the past too.
-        self._reader = self._feed.read()
-        next(self._reader)
+        self._begin_feed()
         keys = Keys()
-        self._server = PageServer(self._feed, keys, _FaultKeys(project), parts=[self], report_error=report_error)
+        parts = [self, self._details]
+        self._server = PageServer(self._feed, keys, _FaultKeys(project), parts=parts, report_error=report_error)
         self.address = f"http://{LOOPBACK}:{self._server.start(listen(LOOPBACK, 0))}/#k={keys.teach}"
 
     def record(self, event: Event) -> None:
-        super().record(event)
+        self._details.record(event)
         if not isinstance(event, Logged):
             self._feed.record(event)
 
+    def clear(self) -> None:
+        """Forget all events so far."""
+        self._begin_feed()
+        self._server.show(self._feed, [self, self._details])
+
+    def _begin_feed(self) -> None:
+        self._details = TappedDetails()
+        self._feed = Feed(self._now)
+        # A feed keeps messages only while it is read, and a user who opens the web interface late wants the past too.
+        self._reader = self._feed.read()
+        next(self._reader)
+
     def routes(self) -> Iterator[Route]:
         yield Route("GET", "/tap/export", "teach", self._send_export)
+
+    def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
+        yield json_line({"onlyWatches": self._only_watches})
 
     def show(self) -> str:
         """Open the web interface in the browser, and return its address."""
@@ -68,7 +88,7 @@ class ProjectPage(TappedDetails):
 class _FaultKeys:
     """Runs the commands from the fault buttons. It replaces the per-tab prompts that a cluster's web interface has."""
 
-    def __init__(self, project: TappedProject) -> None:
+    def __init__(self, project: TappedProject | None) -> None:
         self._project = project
         self._answers: dict[tuple[str, str], asyncio.Future[dict[str, Any]]] = {}
         """The latest answers by tab and number: a line that is sent again is executed once."""
@@ -97,6 +117,8 @@ class _FaultKeys:
             try:
                 if access_level != "teach":
                     raise ExplainedError(_("This page is view-only."))
+                if self._project is None:
+                    raise ExplainedError(_("Coreto only watches these programs. Stop one in its own terminal."))
                 return data_of(self._project.execute(line, only_faults=True))
             except ExplainedError as error:
                 return error_data(error, REFUSED)

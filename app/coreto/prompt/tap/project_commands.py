@@ -20,7 +20,7 @@ from coreto.faults.links import Drop, Heal, Partition
 from coreto.faults.roles import Kill, Pause, Restart, Resume, RoleFault
 from coreto.journal.event import Event
 from coreto.journal.event_sentences import sentence_for_code
-from coreto.journal.events import CoordinatorNamed, Found, Sent
+from coreto.journal.events import Sent
 from coreto.journal.tapped_sentences import ROLE_NAMES
 from coreto.launcher.program.desktop import opened_sentence
 from coreto.output.results import Column, Done, Leave, Result, Rows
@@ -29,20 +29,18 @@ from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.command_definition import Argument, Handler, PromptCommand, whole_number
 from coreto.prompt.interpreter.name_suggestions import nearest_command
 from coreto.prompt.interpreter.parse import arguments_in
+from coreto.prompt.tap.news import TapNews
 from coreto.texts import N_, _
 from coreto.texts.quantities import UnreadableError, read_duration
 from coreto.texts.user_text import bare, with_hyphens, without_quotes
-from coreto.tools.capture.coverage_sentences import describe_examined, describe_no_finding
+from coreto.tools.capture.coverage_sentences import describe_coordinator, describe_examined, describe_no_finding
 from coreto.tools.capture.summary import Summary
 from coreto.tools.compose.run import ProjectRun
-from coreto.views.event_descriptions import describe_event
 from coreto.wire.names import comparable
 
 ROWS_DEFAULT, ROWS_MAX = 20, 200
 """Lines or messages that a command shows without a number, and at most."""
 MESSAGES_KEPT = 5_000
-NEWS_MAX = 100
-"""Maximum events that wait for `take_news`."""
 SLICE_SECONDS = 0.25
 """Longest uninterrupted wait in `wait`, in seconds."""
 STATES = {
@@ -67,24 +65,13 @@ class TappedProject:
         self.show_page: Callable[[], str] | None = None
         """Opens the web interface in the browser, and returns its address."""
         self._messages: deque[Sent] = deque(maxlen=MESSAGES_KEPT)
-        self._unreported_events: deque[Event] = deque(maxlen=NEWS_MAX)
-        self._reported_findings: set[str] = set()
-        self._coordinator = ""
+        self.news = TapNews()
 
     def record(self, event: Event) -> None:
         """Take note of an event; called under the run's lock."""
         if isinstance(event, Sent) and not event.forwarded:
             self._messages.append(event)
-        elif isinstance(event, Found) and event.key not in self._reported_findings:
-            self._reported_findings.add(event.key)
-            self._unreported_events.append(event)
-        elif isinstance(event, CoordinatorNamed) and event.coordinator != self._coordinator:
-            self._coordinator = event.coordinator
-            self._unreported_events.append(event)
-
-    def take_news(self) -> list[str]:
-        """Return a sentence for each new finding and each change of coordinator."""
-        return [describe_event(self._unreported_events.popleft()) for _number in range(len(self._unreported_events))]
+        self.news.record(event)
 
     def summary(self) -> Summary:
         with self.run.lock:
@@ -143,10 +130,11 @@ class TappedProject:
         return Rows(title, tuple(Column(*column) for column in labels.items()), tuple(rows), footer)
 
     def election(self) -> Done | Rows:
-        announcements = self.summary().announcements[-ROWS_DEFAULT:]
+        summary = self.summary()
+        announcements = summary.announcements[-ROWS_DEFAULT:]
+        title = describe_coordinator(summary)
         if not announcements:
-            return Done(_("Coordinator: unknown (no announcement was seen)"))
-        title = _("Coordinator: {name} (per the latest announcement)", name=f"≈ {announcements[-1].coordinator}")
+            return Done(title)
         columns = _time_column(), Column("from", _("from")), Column("coordinator", _("coordinator"))
         return Rows(
             title,
@@ -223,9 +211,10 @@ class TappedProject:
         return resolve_server(name, lambda: self.run.containers, self._announced_coordinator)
 
     def _announced_coordinator(self) -> str:
-        if not self._coordinator:
-            raise ChatError(_("Coordinator: unknown (no announcement was seen)"))
-        return self._coordinator
+        summary = self.summary()
+        if not summary.announcements:
+            raise ChatError(describe_coordinator(summary))
+        return summary.announcements[-1].coordinator  # even if it is down, for `/restart coordinator`
 
     def _name_and_count(self, rest: str) -> tuple[str, int]:
         """Parse `[CONTAINER] [NUMBER]`. The name is empty if none is given. Callers join their two arguments again for

@@ -10,12 +10,12 @@ from contextlib import contextmanager, nullcontext
 
 from coreto.launcher.program.standard_streams import stoppable_input
 from coreto.net.threads import ThreadGroup
-from coreto.output.control_characters import DUMB_TERMINALS, visible, write_lines
+from coreto.output.control_characters import DUMB_TERMINALS, write_lines
 from coreto.output.json_data import as_json, data_of
-from coreto.output.line_wrapping import fit_line
 from coreto.output.render import render
 from coreto.output.results import Done, Leave
 from coreto.prompt.screen.line_mode import lines_to_execute, prepare_input, write_failure
+from coreto.prompt.tap.news import print_news
 from coreto.prompt.tap.project_commands import COMMANDS, TappedProject
 from coreto.texts import ExplainedError
 
@@ -51,23 +51,21 @@ def printing_news(project: TappedProject) -> Iterator[None]:
     """Print findings and changes of coordinator as they come, and why the run has ended."""
     thread = ThreadGroup()
 
-    def print_news() -> None:
+    def print_regularly() -> None:
         has_ended = is_last = False
         while not is_last:
             is_last = thread.stopping.wait(NEWS_SECONDS)
-            notices = project.take_news()
+            notices = project.news.take()
             if project.run.ended.is_set() and not has_ended:
                 has_ended = True
                 notices.append(project.run.end_reason)
             try:
-                columns = shutil.get_terminal_size().columns - 1 if sys.stderr.isatty() else 0
-                lines = [line for sentence in notices for line in fit_line(f"· {visible(sentence)}", columns)]
-                write_lines(sys.stderr, lines)
+                print_news(notices)
             except OSError:  # the terminal was closed
                 return
 
     with thread:
-        thread.start("news", print_news)
+        thread.start("news", print_regularly)
         yield
 
 

@@ -5,8 +5,8 @@ Each stage is incremental, uses bounded memory and depends only on the previous 
     wire → conversations, delivery → formats → hosts, meaning → findings → journaling
 
 `tap.Tap` connects the stages. `survey` makes an extra pass first if a file has *late* connections (opened before the
-capture) or programs that share an address. Only `files` and `recent_events` open files; nothing here uses sockets,
-threads or clocks.
+capture) or programs that share an address. `live` does the same for a stream. Only `files`, `live` and
+`recent_events` open files; nothing here uses sockets or threads.
 
 Terminology:
 

@@ -11,13 +11,15 @@ post may arrive by several routes.
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import islice, takewhile
 
+from coreto.journal.traffic_events import Reading
 from coreto.tools.capture.formats.payloads import FORMATS
 from coreto.tools.capture.meaning.content import fields_of, first_hop
+from coreto.tools.capture.meaning.reading import Meaning
 from coreto.tools.capture.message import Host, WireMessage
 from coreto.wire.codec import UndecodableError
 
@@ -29,29 +31,60 @@ TEXT_MAX = 200
 """Texts are compared by this many letters."""
 DEPTH_MAX = 10
 """Texts are looked for down to this depth of nesting."""
+BINARY = "\0binary"
+"""Stands for any binary value among the texts of a message."""
 SEARCHED_MAX = 8
 """The latest posts whose text is also looked for inside a longer one, as in `ana: oi`."""
 
 
 @dataclass(eq=False, slots=True)
-class _Post:
+class Post:
+    """A chat message. Its `id` is that of the client's request."""
+
     id: str
     channel: str
     text: str
     routes_by_server: dict[Host, set[str]] = field(default_factory=dict)
     """The routes on which each server has received it."""
+    may_have_hidden_copies: bool = False
+    """Whether a server has since received binary data, in which a copy could not be recognised."""
 
 
 class Posts:
     """Recent posts, and the servers that have received each."""
 
-    def __init__(self) -> None:
-        self._by_id: dict[str, _Post] = {}
-        self._by_text: dict[str, deque[_Post]] = {}
+    def __init__(self, meaning: Meaning, on_accepted: Callable[[Post, float], None]) -> None:
+        """`on_accepted` gets each post that a server has accepted, with the time of the reply."""
+        self._meaning = meaning
+        self._on_accepted = on_accepted
+        self._by_id: dict[str, Post] = {}
+        self._by_text: dict[str, deque[Post]] = {}
 
-    def add(self, request: WireMessage, channel: str, text: str) -> None:
+    def follow(self, hop: WireMessage, act: str) -> Reading | None:
+        """Take a message with its purpose. Return what it says about posts: a new one's text, a refusal, or which ones
+        it brings to a server."""
+        is_request = act in ("publish", "direct")
+        if is_request and hop.pattern == "reply":
+            if self._meaning.is_refusal(hop):
+                return Reading(refused=True)
+            if hop.origin is None and hop.request and (post := self._by_id.get(first_hop(hop.request).id)):
+                self._on_accepted(post, hop.time)
+            return None
+        text = self._meaning.text(hop)[:TEXT_MAX] if is_request and hop.origin is None else None
+        if text is not None:
+            self._add(hop, self._meaning.channel(hop), text)
+        # Some brokers make the copies themselves, in messages that have no known act.
+        is_copy = act in ("post", "copy") or (not act and hop.sender.role != "client")
+        posts: tuple[str, ...] = ()
+        if self._by_id and hop.receiver.role == "server" and (is_request or is_copy):
+            posts = self._deliver(hop, is_request=is_request)
+        elif self._by_id and hop.receiver.role == "unknown" and is_copy:  # it may be a socket of a server
+            self._deliver(hop, is_request=False)
+        return Reading(text=text, posts=posts) if posts or text is not None else None
+
+    def _add(self, request: WireMessage, channel: str, text: str) -> None:
         """Begin to follow the post that a client's request publishes. The post has the id of that request."""
-        post = self._by_id[request.id] = _Post(request.id, channel, text[:TEXT_MAX])
+        post = self._by_id[request.id] = Post(request.id, channel, text[:TEXT_MAX])
         self._by_text.setdefault(post.text, deque(maxlen=SAME_TEXT_MAX)).append(post)
         if len(self._by_id) > POSTS_MAX:
             oldest = self._by_id.pop(next(iter(self._by_id)))
@@ -59,7 +92,7 @@ class Posts:
             if self._by_text[oldest.text][-1] is oldest:
                 del self._by_text[oldest.text]
 
-    def deliver(self, hop: WireMessage, *, is_request: bool) -> tuple[str, ...]:
+    def _deliver(self, hop: WireMessage, *, is_request: bool) -> tuple[str, ...]:
         """Record which posts a message brings to its receiver, a server. Return the ids of those that the server did
         not have. `is_request`: the purpose of the message is to publish or to send a direct message."""
         route = f"{hop.pattern} {hop.kind} {hop.port}"
@@ -74,7 +107,7 @@ class Posts:
             post.routes_by_server.setdefault(hop.receiver, set()).add(route)
         return new_post_ids
 
-    def _posts_carried_by(self, hop: WireMessage, route: str) -> Iterator[_Post]:
+    def _posts_carried_by(self, hop: WireMessage, route: str) -> Iterator[Post]:
         """Yield the posts that a copy or a publication brings.
 
         A text that occurs n times stands for the latest n posts with that text that the server has not yet received on
@@ -82,6 +115,9 @@ class Posts:
         "oi" brings 2 and 3.
         """
         counts = _text_counts(hop)
+        if BINARY in counts or hop.format == "bytes":
+            for post in takewhile(lambda post: not post.may_have_hidden_copies, reversed(self._by_id.values())):
+                post.may_have_hidden_copies = True
         for text, count in self._posted_texts(counts).items():
             # Each step narrows the candidates. The first two are skipped if they would leave none.
             same_text = list(self._by_text[text]) if text else []
@@ -114,7 +150,9 @@ def _text_counts(hop: WireMessage) -> dict[str, int]:
 
 def _texts(value: object, key: str, depth: int) -> Iterator[tuple[str, str]]:
     """Yield each text with its key. Servers often send their whole state as JSON inside one string."""
-    if isinstance(value, str):
+    if isinstance(value, bytes):
+        yield key, BINARY
+    elif isinstance(value, str):
         yield key, value[:TEXT_MAX]
         if value.startswith(("{", "[")):
             with suppress(UndecodableError):

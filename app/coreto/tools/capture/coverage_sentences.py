@@ -7,6 +7,16 @@ from coreto.tools.capture.coverage import EXAMINED
 from coreto.tools.capture.summary import Summary
 
 
+def describe_coordinator(summary: Summary) -> str:
+    if summary.coordinator is not None:
+        return _("Coordinator: {name} (per the latest announcement)", name=f"≈ {summary.coordinator}")
+    if summary.announcements:
+        return _(
+            "Coordinator: none ({name} was announced last, and is down)", name=summary.announcements[-1].coordinator
+        )
+    return _("Coordinator: unknown (no announcement was seen)")
+
+
 def describe_no_finding(summary: Summary) -> str:
     if not summary.messages and summary.examined.get("connections"):
         return _("ZeroMQ sockets are connected, but no message crossed the network.")

@@ -14,7 +14,6 @@ from coreto.journal.event import Event
 from coreto.journal.events import HostSeen, Inferred, Logged, Received, Sent
 from coreto.journal.sink import Sink
 from coreto.journal.traffic_events import Reading
-from coreto.tools.capture.chat_message_paths import TEXT_MAX, Posts
 from coreto.tools.capture.formats.payloads import write_payload
 from coreto.tools.capture.meaning.reading import Meaning
 from coreto.tools.capture.message import Host, WireMessage
@@ -31,7 +30,6 @@ class JournalWriter:
     def __init__(self, sink: Sink, meaning: Meaning) -> None:
         self._sink = sink
         self._meaning = meaning
-        self._posts = Posts()
         self._event_count = 0
         self._last_times: dict[str, float] = {}
         self._runs: dict[str, int] = {}
@@ -75,13 +73,12 @@ class JournalWriter:
             self._guesses[subject] = guess
             self.note(guess, OUTSIDE, time)
 
-    def message(self, message: WireMessage) -> None:
-        """Write the two events of one hop: its sending and its receipt."""
+    def message(self, message: WireMessage, act: str = "", about_posts: Reading | None = None) -> None:
+        """Write the two events of one hop: its sending and its receipt. `about_posts` is from `Posts.follow`."""
         sender = message.sender
         receiver = message.receiver
         cause = message.origin or message.request
         is_traffic = message.pattern != "subscription"
-        act = self._meaning.act(message) if is_traffic else ""
         stamp, stamp_field = self._stamp(message) if is_traffic else (0, "")
         # The Lamport timestamp is the sender's own clock only if the sender wrote the message.
         is_own = message.origin is None and sender.role not in ("broker", "proxy")
@@ -105,7 +102,7 @@ class JournalWriter:
                 payload=write_payload(message.displayed_value),
                 stamp_field=stamp_field,
                 request=message.request.id if message.request else "",
-                reading=self._reading(message, act),
+                reading=self._reading(message, act) or about_posts,
                 forwarded=message.origin is not None,
                 **shared_fields,
                 **self._next_envelope(sender.name, message.time),
@@ -137,29 +134,15 @@ class JournalWriter:
         return int(clock.value), path[:PATH_MAX]
 
     def _reading(self, message: WireMessage, act: str) -> Reading | None:
-        """Return what a diagram needs from a message's content: a refusal, a time, a rank, or the posts that it
-        carries."""
+        """Return the time or the rank in a message, for a diagram."""
         meaning = self._meaning
-        is_first = message.origin is None
-        is_post = act in ("publish", "direct")
-        if message.pattern == "reply" and (is_post or act == "time") and meaning.is_refusal(message):
-            return Reading(refused=True)
         if act == "time":
+            if message.pattern == "reply" and meaning.is_refusal(message):
+                return Reading(refused=True)
             time = meaning.time(message)
             return None if time is None else Reading(time=time)
-        if act in ("rank", "heartbeat"):
-            rank = meaning.rank(message) if is_first else None
-            return None if rank is None else Reading(rank=rank)
-        if is_post and message.pattern == "reply":
-            return None
-        text = meaning.text(message)[:TEXT_MAX] if is_post and is_first else None
-        if text is not None:
-            self._posts.add(message, meaning.channel(message), text)
-        # Some brokers make the copies themselves, in messages that have no known act.
-        is_copy = act in ("post", "copy") or (not act and message.sender.role != "client")
-        may_carry = message.receiver.role == "server" and (is_post or is_copy)
-        posts = self._posts.deliver(message, is_request=is_post) if may_carry else ()
-        return Reading(text=text, posts=posts) if posts or text is not None else None
+        rank = meaning.rank(message) if act in ("rank", "heartbeat") and message.origin is None else None
+        return None if rank is None else Reading(rank=rank)
 
     def _next_envelope(self, lane: str, time: float) -> dict[str, Any]:
         """Return the lane, time and id of the next event. The time on a lane never goes back."""

@@ -18,6 +18,7 @@ from coreto.journal.events import CoordinatorNamed, Found, Logged, RoleEnded, Ro
 from coreto.journal.finding_sentences import describe_finding, describe_fix
 from coreto.journal.sink import Sink
 from coreto.texts import _
+from coreto.tools.capture.chat_message_paths import Posts
 from coreto.tools.capture.conversations import Conversations, Direction
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.capture.coverage import count_examined, describe_unexamined
@@ -105,6 +106,9 @@ class Tap:
         self._sources: dict[Hashable, PacketReader] = {}
         self._findings = Findings(self._on_finding)
         self._watchers = Watchers(self._findings, self._hosts, self._has_unread, self.meaning)
+        self._posts = Posts(self.meaning, self._watchers.replicas.on_accepted)
+        self._dead_coordinators: set[Host] = set()
+        """In a capture: the coordinators whose end the journal has, and that have not come back."""
         self._formats = FormatCounts()
         self._log_lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=SEARCHED_LINES))
         self._start_times: dict[str, float] = {}
@@ -162,6 +166,7 @@ class Tap:
         """Note the end of a container; `killed`: on purpose."""
         host = self._hosts.by_name(name)
         host.is_down = True
+        host.ended = max(host.ended, time)
         self._first_start = self._first_start or time
         self._hosts.record_exit(host, self._start_times.get(name, time), time)
         self._watchers.coordinators.on_exit(host)
@@ -197,6 +202,20 @@ class Tap:
         """Whether some connections are older than the capture, look like ZeroMQ, and need a survey to be read."""
         return self._connections.may_resume
 
+    @property
+    def is_damaged(self) -> bool:
+        """Whether the rest of the input cannot be read."""
+        return any(packets.error for packets in self._sources.values())
+
+    @property
+    def packet_time(self) -> float:
+        """The time of the latest packet, or 0 before the first."""
+        return self._network.now
+
+    @property
+    def layout(self) -> Layout:
+        return self._hosts.layout
+
     def hosts(self) -> list[HostSummary]:
         self._update_roles(self._now)
         return [_host_summary(host) for host in self._hosts.all]
@@ -215,6 +234,7 @@ class Tap:
         awaited_requests = [
             request for request, direction in unanswered if self._watchers.requesting.is_awaited(request, direction)
         ]
+        has_coordinator = announcements and not self._watchers.coordinators.dead_coordinator(self._now)
         return Summary(
             messages=self.messages,
             packets=sum(packets.count for packets in self._sources.values()),
@@ -224,7 +244,7 @@ class Tap:
             lamport=self._lamport.field,
             lamport_fields=self._lamport.fields,
             lamport_reason=self._lamport_reason(),
-            coordinator=announcements[-1].coordinator if announcements else None,
+            coordinator=announcements[-1].coordinator if has_coordinator else None,
             hosts=[_host_summary(host) for host in self._hosts.all],
             announcements=announcements,
             findings=[_finding_summary(event) for event in self._findings.current()],
@@ -250,8 +270,13 @@ class Tap:
             self._update_roles(message.time)
         if message.pattern == "subscription":
             self._watchers.on_subscription(message, direction)
-        if self._journal:
-            self._journal.message(message)
+            if self._journal:
+                self._journal.message(message)
+        else:
+            act = self.meaning.act(message)
+            about_posts = self._posts.follow(message, act)
+            if self._journal:
+                self._journal.message(message, act, about_posts)
         if message.pattern == "publication" and message.origin is None and self.meaning.is_on_election_topic(message):
             self._on_election_topic(message)
         if self._on_message:
@@ -266,6 +291,9 @@ class Tap:
             # It has sent before, and this is its only connection: it has probably started again.
             if self._journal and host.connections <= 1 and host.sent:
                 self._journal.restart(host)
+            if host in self._dead_coordinators:
+                self._dead_coordinators.remove(host)
+                self._write_event(RoleStarted(role=OUTSIDE, name=host.name), OUTSIDE, self._connections.now)
         if self._journal and len(self._hosts.all) <= EAGER_HOSTS:
             self._update_roles(self._connections.now)
 
@@ -351,6 +379,11 @@ class Tap:
             self._connections.unanswered.values(),
             is_over=self._is_over,
         )
+        dead_host = None if self._hosts.is_live else self._watchers.coordinators.dead_coordinator(now)
+        if dead_host and dead_host not in self._dead_coordinators:
+            # No engine reports the exit here, and without this event the web interface would go on naming it.
+            self._dead_coordinators.add(dead_host)
+            self._write_event(RoleEnded(role=OUTSIDE, name=dead_host.name, reason="exited"), OUTSIDE, dead_host.ended)
         if self._journal:
             self._journal.guess("lamport", self._lamport.field or "", self._lamport_reason(), now)
             reason = "corrected" if self._corrections.format else "decoded"

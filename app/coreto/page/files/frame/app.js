@@ -31,6 +31,8 @@ export const page = {
   play: "",
   /** Whether a protocol script is shown instead of the cluster. */
   isScript: false,
+  /** Whether Coreto only reads a capture of the programs, and so cannot inject faults. */
+  onlyWatches: false,
   /** @type {Recording | null} */
   recording: null,
   /** @type {import("../base/link.js").Contact} */

@@ -6,7 +6,7 @@ import { frameTexts } from "../texts/frame.js";
 import { app, change, page, runCommand } from "./app.js";
 
 /** Whether this browser may break what it shows, at least after returning to the present. */
-export const isTeacher = () => page.right === "teach" && page.isLive && !page.play && !page.isScript;
+export const isTeacher = () => page.right === "teach" && page.isLive && !page.play && !page.isScript && !page.onlyWatches;
 
 export const canBreak = () => isTeacher() && app.player.live;
 

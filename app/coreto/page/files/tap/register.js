@@ -23,6 +23,7 @@ const WITH_PANELS = ["overview", "network", "logs", "election", "clocks", "copie
 
 addListener((line) => {
   if (line.hello) tap.store = new Store(); // a new stream begins from the start
+  if (line.onlyWatches) page.onlyWatches = true;
   if (line.tapped) tap.store.take(line.tapped);
 });
 addTab({ name: "overview", source: "tap", order: 10, key: "o", label: () => logTexts().overview.tab, View: StageView });

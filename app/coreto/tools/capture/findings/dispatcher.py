@@ -17,6 +17,7 @@ from coreto.tools.capture.findings.connecting import ConnectionWatcher
 from coreto.tools.capture.findings.listing import Findings, Key
 from coreto.tools.capture.findings.programs import ProgramWatcher
 from coreto.tools.capture.findings.publishing import PublicationWatcher
+from coreto.tools.capture.findings.replicas import ReplicaWatcher
 from coreto.tools.capture.findings.requesting import RequestWatcher
 from coreto.tools.capture.findings.rivals import CoordinatorWatcher
 from coreto.tools.capture.hosts import Hosts
@@ -52,6 +53,7 @@ class Watchers:
         self.publishing = PublicationWatcher(findings, hosts, has_unread, meaning.topic)
         self.programs = ProgramWatcher(findings, hosts, has_unread)
         self.coordinators = CoordinatorWatcher(findings, hosts, meaning)
+        self.replicas = ReplicaWatcher(findings, hosts, has_unread)
         self._findings = findings
         self._hosts = hosts
         self._has_unread = has_unread
@@ -154,6 +156,7 @@ class Watchers:
             self.connecting.check(now, unanswered_streams)
             self.publishing.check(running_until, is_over=is_over)
             self.programs.check(running_until, open_requests)
+            self.replicas.check(running_until)
         self._findings.report()
 
     def _running_until(self, now: float) -> float:

@@ -1,4 +1,5 @@
-"""Detects two servers that both think they are the coordinator (the `two_coordinators` finding).
+"""Detects a coordinator that died and was not replaced (`no_coordinator`), and two servers that both think they are the
+coordinator (`two_coordinators`).
 
 A *claim* is a server announcing itself, and claims by two different servers form a *pair*. A pair alone is not a bug:
 servers that start in sequence may each announce themselves, with the earlier ones stepping down silently. A pair is
@@ -11,9 +12,11 @@ after `OBJECTION_SECONDS`, or if the two keep objecting to each other.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
-from coreto.tools.capture.findings.listing import Findings, Key
+from coreto.tools.capture.findings.listing import Case, Findings, Key
+from coreto.tools.capture.findings.programs import GONE_SECONDS
 from coreto.tools.capture.hosts import Hosts
 from coreto.tools.capture.meaning.coordinator import Announcement
 from coreto.tools.capture.meaning.message_kinds import Shape
@@ -26,6 +29,8 @@ COPY_SECONDS = 0.01
 """A publisher without a proxy sends one copy to each subscriber, all within this time."""
 YIELD_SECONDS = 3.0
 """Seconds that a coordinator has to give way to another one."""
+ELECTION_SECONDS = 15.0
+"""Seconds that the other servers have to notice a dead coordinator and announce a new one."""
 OBJECTION_SECONDS = 1.5
 OBJECTIONS_MAX = 3
 """An objection comes within `OBJECTION_SECONDS` of the other's claim, and two servers exchange at most this many."""
@@ -40,7 +45,7 @@ class _ClaimPair:
 
 
 class CoordinatorWatcher:
-    """Watches coordinator announcements, to detect two servers that both claim the role."""
+    """Watches coordinator announcements, to detect that no server has the role, or that two claim it."""
 
     def __init__(self, findings: Findings, hosts: Hosts, meaning: Meaning) -> None:
         self.claims: dict[Host, Announcement] = {}
@@ -126,7 +131,43 @@ class CoordinatorWatcher:
         self.claims.pop(host, None)
         self._pairs = {hosts: pair for hosts, pair in self._pairs.items() if host not in hosts}
 
+    def dead_coordinator(self, now: float) -> Host | None:
+        """Return the latest announced coordinator, if it has ended. In a capture, another server must have outlived it,
+        because people stop all their programs, one after the other, before they stop the capture."""
+        latest = next(reversed(self.announcements), None)
+        if latest is None:
+            return None
+        host = latest.sender if latest.is_own else latest.coordinator
+        if isinstance(host, str) or host.is_socket:  # a loose socket may close while its program goes on
+            return None
+        if host.is_down:
+            return host
+        if host.connections or not host.ended:
+            return None
+        is_outlived = any(
+            other.connections or other.ended >= host.ended + GONE_SECONDS for other in self._other_servers(host)
+        )
+        return host if is_outlived and now > host.ended else None
+
+    def _other_servers(self, host: Host) -> list[Host]:
+        return [
+            other for other in self._hosts.all if other.role == "server" and other is not host and not other.is_down
+        ]
+
+    def _vacancies(self, now: float) -> Iterator[Case]:
+        """Yield a case if the coordinator is dead, and a server that ran all the while has announced no other."""
+        host = self.dead_coordinator(now)
+        if host is None or self._hosts.is_partial:
+            return
+        deadline = host.ended + ELECTION_SECONDS
+        if any(
+            other.first_time <= host.ended and other.connected_until(now) >= deadline
+            for other in self._other_servers(host)
+        ):
+            yield Case(Key("no_coordinator", (host,)), host.ended, fields={"seconds": f"{ELECTION_SECONDS:g}"})
+
     def check(self, now: float, *, is_over: bool) -> None:
+        self._findings.replace_all(("no_coordinator",), self._vacancies(now))
         for hosts, pair in self._pairs.items():
             key = Key("two_coordinators", hosts)
             later = pair.later

@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from coreto.tools.capture.formats.payloads import split_topic
 from coreto.tools.capture.formats.text import as_printable
-from coreto.tools.capture.wire.network import Flow, read_segments
+from coreto.tools.capture.wire.network import Flow, segment_reader
 from coreto.tools.capture.wire.tcp import Connections, LateSocket, Stream
 from coreto.tools.capture.wire.zmtp import UNKNOWN_SOCKET
 
@@ -59,7 +59,9 @@ class _LateConnection:
 def find_late(pieces: Iterable[tuple[bytes, int]]) -> dict[Flow, LateSocket]:
     """Read a whole capture; return the socket that sends in each direction of each late connection."""
     survey = _LateSurvey()
-    read_segments(pieces, survey.connections.on_segment)
+    read = segment_reader(survey.connections.on_segment)
+    for data, file_number in pieces:
+        read(data, file_number)
     return survey.sockets()
 
 

@@ -89,6 +89,7 @@ class _SocketJoiner:
         """The listening sockets, as hosts, that are asked for ranks or get heartbeats."""
         self._broker_frontends: set[ObservedSocket] = set()
         """The ROUTER sockets to which clients send their requests."""
+        self._joined_by_one_vote: set[ObservedSocket] = set()
 
     def programs(self) -> dict[SocketId, Program]:
         self._join_relays()
@@ -189,8 +190,14 @@ class _SocketJoiner:
             best_sockets = [other for other, score in scores.items() if score == max(scores.values())]
             if len({self._groups[other] for other in best_sockets}) == 1:
                 pairs.append((socket.votes[best_sockets[0]], scores[best_sockets[0]], socket, best_sockets[0]))
-        for _votes, _score, socket, other in sorted(pairs, key=lambda pair: pair[:2], reverse=True):
-            self._join(socket, other)
+        for votes, _score, socket, other in sorted(pairs, key=lambda pair: pair[:2], reverse=True):
+            # The clocks of servers stay close to each other, so one vote often goes to the wrong server. That misplaces
+            # one request. But a port that went with it would show that server answering all of another's requests.
+            if votes > 1:
+                self._join(socket, other)
+            elif not (self._is_ownerless_port(socket) or self._is_ownerless_port(other)):
+                self._joined_by_one_vote.update(filter(self._is_unjoined, (socket, other)))
+                self._join(socket, other)
 
     def _join_by_name(self, names: dict[ObservedSocket, list[str]]) -> None:
         """Join the sockets that send the same name. Each is tried against one socket of each group with that name."""
@@ -306,9 +313,16 @@ class _SocketJoiner:
                 and self._is_unjoined(socket)
                 and any(self._groups.get(peer) in servers for peer in socket.in_other_programs)
             ):
-                candidates = [group for group in servers if self._may_merge(self._groups[socket], group)]
+                candidates = [group for group in servers if self._may_own(group, socket)]
                 if len(candidates) == 1 and self._may_share_clock(socket, candidates[0].sockets[0]):
                     self._join(socket, candidates[0].sockets[0])
+
+    def _may_own(self, server: _SocketGroup, listener: ObservedSocket) -> bool:
+        """Whether a port may be a server's. One request to it does not rule that out if a single vote has made that
+        request the server's."""
+        requesters = listener.in_other_programs.intersection(server.sockets)
+        is_doubtful = len(requesters) == 1 and requesters <= self._joined_by_one_vote
+        return is_doubtful or self._may_merge(self._groups[listener], server)
 
     def _join_successors(self) -> None:
         """Join sockets with one purpose that follow each other in time. A program that opens one for each request would
@@ -343,6 +357,9 @@ class _SocketJoiner:
     def _is_unjoined(self, socket: ObservedSocket) -> bool:
         group = self._groups[socket]
         return len(group.sockets) == 1 and not group.is_whole
+
+    def _is_ownerless_port(self, socket: ObservedSocket) -> bool:
+        return socket.listens and self._is_unjoined(socket)
 
     def _is_server(self, group: _SocketGroup) -> bool:
         asks_reference = any(socket.peer in self._references for socket in group.sockets)

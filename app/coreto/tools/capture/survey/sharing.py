@@ -11,6 +11,7 @@ An address is shared in three cases:
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 
@@ -18,10 +19,13 @@ from coreto.tools.capture.conversations import Direction
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.capture.formats.protobuf import Protobuf
 from coreto.tools.capture.hosts import HOSTS_MAX, LINKS_MAX, LOOPBACK
-from coreto.tools.capture.layout import Layout
+from coreto.tools.capture.layout import Layout, Program, SocketId
 from coreto.tools.capture.survey.programs import join_sockets
 from coreto.tools.capture.survey.sockets import SocketSurvey
 from coreto.tools.capture.wire.network import Flow, write_address
+
+CLOSED_SOCKETS_MAX = 300
+"""How many closed sockets the survey of a stream remembers."""
 
 
 class SharedAddresses:
@@ -34,6 +38,9 @@ class SharedAddresses:
         self._open_counts: Counter[tuple[bytes, bytes, int]] = Counter()
         """The number of open connections, by source address, target address and target port."""
         self._with_parallel_connections: set[str] = set()
+        self._sockets: SocketSurvey | None = None
+        """The survey, if one was needed."""
+        self._election_topic = ""
 
     def on_connection(self, direction: Direction) -> None:
         client_direction = direction.reverse if direction.listens else direction
@@ -73,7 +80,8 @@ class SharedAddresses:
         machines = {address: address for address in self._with_parallel_connections - named_addresses} | surely_shared
         if not machines:
             return False
-        sockets = SocketSurvey(layout, machines, protobuf, corrections)
+        self._election_topic = corrections.election_topic
+        sockets = self._sockets = SocketSurvey(layout, machines, protobuf, corrections)
         sockets.read(pieces)
         programs = join_sockets(sockets.by_host, corrections.election_topic)
         machine_and_names = {
@@ -88,6 +96,44 @@ class SharedAddresses:
             socket_id: program for socket_id, program in programs.items() if socket_id.machine in layout.machines
         }
         return bool(layout.machines)
+
+    # A stream goes on after its survey (see `live`).
+
+    def feed(self, data: bytes) -> None:
+        if self._sockets is not None:
+            self._sockets.feed(data, 0)
+
+    def kind_of(self, socket_id: SocketId) -> str:
+        assert self._sockets is not None
+        return self._sockets.kind_of(socket_id)
+
+    def place_new_sockets(self, layout: Layout, byte_count: int) -> None:
+        """Add the sockets in the first `byte_count` bytes of the stream to a layout that a tap is using. Each goes to
+        the program that has most of the sockets of its group, and those that the layout has already stay put."""
+        if self._sockets is None:
+            return
+        due_sockets = [
+            socket
+            for socket in self._sockets.by_host.values()
+            if socket.seen_at_byte < byte_count and socket.id.machine in layout.machines
+        ]
+        new_sockets = [socket for socket in due_sockets if socket.id not in layout.programs]
+        if not new_sockets:
+            return
+        groups = join_sockets(self._sockets.by_host, self._election_topic)
+        known_programs: dict[Program, Counter[Program]] = defaultdict(Counter)
+        for socket_id in groups.keys() & layout.programs.keys():
+            known_programs[groups[socket_id]][layout.programs[socket_id]] += 1
+        closed_sockets = [socket for socket in due_sockets if socket.ended < math.inf and socket.id in layout.programs]
+        for socket in new_sockets:
+            group = groups[socket.id]
+            candidates = known_programs[group]
+            layout.programs[socket.id] = max(candidates, key=candidates.__getitem__, default=group)
+        closed_sockets.sort(key=lambda socket: socket.ended)
+        forgotten = set(closed_sockets[:-CLOSED_SOCKETS_MAX])
+        self._sockets.forget(forgotten)
+        for socket in forgotten:
+            del layout.programs[socket.id]
 
     def _surely_shared(self) -> dict[str, str]:
         """Return each address that programs certainly share, with the address that identifies its machine."""

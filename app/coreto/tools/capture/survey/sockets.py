@@ -21,7 +21,7 @@ from coreto.tools.capture.formats.protobuf import Protobuf
 from coreto.tools.capture.layout import Layout, SocketId
 from coreto.tools.capture.meaning.lamport import SAMPLE_MAX, LamportField
 from coreto.tools.capture.message import Host, Link, WireMessage
-from coreto.tools.capture.wire.network import Flow, read_segments, write_address
+from coreto.tools.capture.wire.network import Flow, segment_reader, write_address
 from coreto.tools.capture.wire.tcp import Connections, Stream
 from coreto.tools.capture.wire.zmtp import UNKNOWN_SOCKET
 
@@ -51,6 +51,8 @@ class ObservedSocket:
     """Its ZeroMQ type, such as `REQ`."""
     peer: Host | None = None
     """What it connects to; None if it listens."""
+    seen_at_byte: int = 0
+    """Where the piece of the capture begins in which it first appeared."""
     began: float = 0.0
     shows_start: bool = False
     """Whether `began` tells when its program started."""
@@ -110,11 +112,32 @@ class SocketSurvey:
         self._refused_at: dict[int, float] = {}
         self._conversations = Conversations(self, protobuf, corrections.format, self, lambda: self._connections.now)
         self._connections: Connections = Connections(self._conversations, layout.late.get)
+        self._read_segments = segment_reader(self._connections.on_segment)
+        self._bytes_read = 0
 
     def read(self, pieces: Iterable[tuple[bytes, int]]) -> None:
-        read_segments(pieces, self._connections.on_segment)
+        for data, file_number in pieces:
+            self.feed(data, file_number)
         self._conversations.finish()
         self._process_held_messages()
+
+    def feed(self, data: bytes, file_number: int) -> None:
+        self._read_segments(data, file_number)
+        self._bytes_read += len(data)
+
+    def kind_of(self, socket_id: SocketId) -> str:
+        return self.by_host[self._hosts[socket_id]].kind
+
+    def forget(self, sockets: set[ObservedSocket]) -> None:
+        """Remove closed sockets, and all evidence about them."""
+        for socket in sockets:
+            del self.by_host[self._hosts.pop(socket.id)]
+            self._active.pop(socket, None)
+        for socket in self.by_host.values():
+            socket.in_other_programs -= sockets
+            for counts in (socket.votes, socket.conflicts):
+                for forgotten in sockets.intersection(counts):
+                    del counts[forgotten]
 
     # What the conversations ask and report.
 
@@ -127,7 +150,9 @@ class SocketSurvey:
         if (host := self._hosts.get(socket_id)) is None:
             host = self._hosts[socket_id] = Host(address, address, is_socket=bool(machine))
             if machine:
-                self.by_host[host] = ObservedSocket(socket_id, address, began=self._connections.now)
+                self.by_host[host] = ObservedSocket(
+                    socket_id, address, seen_at_byte=self._bytes_read, began=self._connections.now
+                )
         return host
 
     def link(self, host: Host, link: Link) -> None:

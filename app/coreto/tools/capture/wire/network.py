@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import lru_cache
 from struct import Struct
 from typing import NamedTuple
@@ -80,12 +80,12 @@ def write_address(address: bytes) -> str:
     return str(ipaddress.ip_address(address))
 
 
-def read_segments(pieces: Iterable[tuple[bytes, int]], on_segment: OnSegment) -> None:
-    """Pass on only the TCP segments of a capture. Each piece has the number of its file."""
+def segment_reader(on_segment: OnSegment) -> Callable[[bytes, int], None]:
+    """Return a function that takes the next piece of a capture, with the number of its file, and passes on only the TCP
+    segments."""
     network = Network(on_segment, lambda *_lookup: None, Counter())
     files: dict[int, PacketReader] = defaultdict(lambda: PacketReader(network.on_packet, lambda *_name: None))
-    for data, number in pieces:
-        files[number].feed(data)
+    return lambda data, file_number: files[file_number].feed(data)
 
 
 class Network:
