@@ -48,5 +48,5 @@ def test_user_who_follows_the_instructions_gets_a_verdict(tmp_path):
                 checker.stdin.flush()
         with client:
             client.kill()
-        assert checker.stdout.read().startswith("3 ok.")
+        assert checker.stdout.read().splitlines()[-1].startswith("3 ok.")
     assert checker.returncode == 0
