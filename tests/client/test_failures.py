@@ -12,7 +12,7 @@ from coreto.client import Client, RefusedError, TimedOutError, UnreachableError
 from coreto.client import connections as lines_module
 from coreto.client.connections import ConnectionConfig, Connections
 from coreto.client.directory import Directory
-from coreto.client.errors import ArgumentError
+from coreto.client.errors import ArgumentError, ProtocolError
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
 from coreto.net.sockets import bind, bound_socket
@@ -186,13 +186,13 @@ def test_every_write_has_its_own_id(broker, asking):
 
 
 @pytest.mark.parametrize("raw", [b"", b"\xff", msgpack.packb(7), msgpack.packb([])])
-def test_malformed_answer_is_ignored(broker, asking, raw):
+def test_malformed_answer_is_a_protocol_error(broker, asking, raw):
     result = asking("users")
     route, _, _ = broker.next()
-    broker.answer_raw(route, raw)
     broker.answer_raw([route[0], b"no number", b""], msgpack.packb({"service": "users", "data": {}}))
-    broker.answer(route, users=["ana"])
-    assert result.result(SECONDS)["users"] == ["ana"]
+    broker.answer_raw(route, raw)
+    with pytest.raises(ProtocolError, match="can't be read"):
+        result.result(SECONDS)
 
 
 def test_answer_to_a_different_request_is_ignored(broker, asking):

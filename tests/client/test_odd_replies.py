@@ -15,7 +15,6 @@ from coreto.client.name_codes import Codes
 from coreto.client.paging import Pager
 from coreto.client.reference_list import ListedServer, ServerAnswer, find, read_list
 from coreto.client.refusals import read_page
-from coreto.wire.limits import LIST_BYTES_MAX
 from coreto.wire.server_list import ServerList
 
 
@@ -38,7 +37,7 @@ def test_malformed_conversations_are_a_protocol_error():
 
 def test_listing_channel_topics_fails_if_the_reply_is_always_oversized():
     with pytest.raises(ClientError, match="there"):
-        pager({"channels": ["geral"], "topics": {"geral": "t" * LIST_BYTES_MAX}}).channel_details("topics")
+        pager({"channels": ["geral"], "partial": True}).channel_details("topics")
 
 
 def test_malformed_server_list_is_treated_as_empty():

@@ -1,7 +1,7 @@
-"""A reply that can't be read gets a diagnosis at once, after four attempts at most."""
+"""A reply that can't be read gets a diagnosis at once, and a student's server gets no write twice."""
 
-import io
 import math
+import time
 
 import msgpack
 import pytest
@@ -9,10 +9,9 @@ import pytest
 from coreto import Client, ProtocolError
 from coreto.client.chat import NetworkChat
 from coreto.client.directory import Directory
-from coreto.core.client.session import Session
-from coreto.core.settings import DEFAULTS
+from coreto.core.settings import Settings
 from coreto.launcher.monitoring.server_messages import ServerMessages
-from coreto.wire.envelope import UnreadableReplyError, excerpt_of
+from coreto.wire.envelope import excerpt_of
 from coreto.wire.replies import read_list_rows, skipped_part
 from coreto.wire.server_list import ServerList
 from tests.support.student_system import StudentSystem
@@ -26,44 +25,43 @@ BROKEN_PUBLISH = {"publish": b"OK"}
 
 
 @pytest.mark.parametrize("server", [BROKEN, BROKEN_PUBLISH])
-def test_write_with_an_unreadable_reply_is_sent_four_times_and_nothing_else_is(server):
+def test_write_with_an_unreadable_reply_is_sent_once(server):
     with StudentSystem(server) as system, Client(system.address) as client, pytest.raises(ProtocolError) as caught:
         client.publish("ana", "geral", "oi")
-    assert system.requests == [(0, "publish")] * 4
+    assert system.requests == [(0, "publish")]
     assert (caught.value.code, caught.value.status) == ("unknown", 6)
-    for part in (system.address, "'publish'", "MessagePack or JSON map", "got 'OK'", "4 times", "not confirmed"):
+    for part in (system.address, "'publish'", "MessagePack or JSON map", "got 'OK'", "not confirmed"):
         assert part in str(caught.value)
 
 
-@pytest.mark.parametrize("servers", [(BROKEN, GOOD), (BROKEN, BROKEN, GOOD), (BROKEN_PUBLISH, GOOD)], ids=str)
-def test_requests_succeed_behind_a_broker_with_one_good_server(servers):
-    with StudentSystem(*servers) as system, Client(system.address) as client:
-        for _message in range(2):
-            assert client.publish("ana", "geral", "oi") == {"status": "OK"}
-        assert system.receivers_of("publish") == [*range(len(servers))] * 2
-        assert client.channels() == ["geral"]
+def test_write_is_not_repeated_although_the_next_server_works():
+    with StudentSystem(BROKEN, GOOD) as system, Client(system.address) as client, pytest.raises(ProtocolError):
+        client.publish("ana", "geral", "oi")
+    assert system.receivers_of("publish") == [0]
 
 
-def test_write_gets_further_attempts_if_the_broker_returns_to_the_broken_server():
-    replies = iter([b"OK", b"OK", b"OK", {"status": "OK"}])
-    publish = {"publish": lambda _request: next(replies)}
-    with StudentSystem(publish, publish | {"users": b"?"}) as system, Client(system.address) as client:
+@pytest.mark.parametrize("logs_in", [False, True])
+def test_write_with_a_late_reply_is_sent_once(logs_in):
+    slow = {"publish": lambda _request: time.sleep(0.3) or {"status": "OK"}}
+    with StudentSystem(slow) as system, Client(system.address, settings=Settings(client_attempt=0.05)) as client:
+        if logs_in:
+            client.login("ana")
         assert client.publish("ana", "geral", "oi") == {"status": "OK"}
+        client.users()  # a repetition would arrive before this
+    assert system.receivers_of("publish") == [0]
 
 
-def test_fields_that_a_command_does_not_need_may_have_any_type(run_cli, monkeypatch):
-    monkeypatch.setattr("sys.stdin", io.StringIO("/class\n"))
-    replies = {"status": {"requests": 42}, "channels": {"channels": ["geral"], "authors": {"geral": {"user": 7}}}}
+def test_fields_that_a_command_does_not_need_may_have_any_type():
+    replies = {"channels": {"channels": ["geral"], "authors": {"geral": {"user": 7}}}}
     with StudentSystem(replies) as system, Client(system.address) as client:
         assert client.topic_authors() == {"geral": "7"}
-        assert run_cli("chat", *system.chat_flags).returncode == 0
 
 
 def test_bot_explains_an_unreadable_reply_once_and_goes_on(run_cli):
     with StudentSystem(BROKEN_PUBLISH) as system:
         done = run_cli("bot", "--broker", system.address, "--messages", 3, "--rate", 100)
     assert " ".join(done.stderr.split()).count("got 'OK'") == 1
-    assert system.receivers_of("publish") == [0] * 3 * 4
+    assert system.receivers_of("publish") == [0] * 3
 
 
 def test_read_with_only_unreadable_replies_is_a_protocol_error():
@@ -87,28 +85,6 @@ def test_python_api_returns_odd_fields_unchanged():
     data = {"status": "OK", "seq": "7", "index": [1], "mine": {"a": b"x"}}
     with StudentSystem({"publish": data}) as system, Client(system.address) as client:
         assert client.publish("ana", "geral", "oi") == data
-
-
-def test_write_sent_directly_to_a_server_is_not_sent_again():
-    session = Session(lambda: "id", DEFAULTS)
-    session.submit("login", {"user": "ana"}, 0.0)
-    (attempt,) = session.take(is_direct=True)
-    session.on_unreadable(attempt.token, UnreadableReplyError("map", b"OK"), 0.0, is_direct=True)
-    assert [result.code for result in session.ended()] == ["unknown"]
-    assert session.take() == []
-
-
-def test_unreadable_reply_to_an_earlier_attempt_adds_no_attempt():
-    session = Session(lambda: "id", DEFAULTS)
-    session.submit("login", {"user": "ana"}, 0.0)
-    (first,) = session.take()
-    session.tick(DEFAULTS.client_attempt)
-    (second,) = session.take()
-    session.on_unreadable(first.token, UnreadableReplyError("map", b"OK"), DEFAULTS.client_attempt)
-    session.tick(DEFAULTS.client_attempt)
-    assert session.take() == []
-    session.on_answer(second.token, {"status": "sucesso"}, DEFAULTS.client_attempt)
-    assert [(result.code, result.attempts) for result in session.ended()] == [("ok", 2)]
 
 
 @pytest.mark.parametrize(

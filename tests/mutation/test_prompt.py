@@ -360,14 +360,6 @@ def test_next_login_erases_the_screen_if_it_may_have_private_text(reason, ana, c
     assert ana.memory.codes == ({"ana": ""} if reason == "own code" else {})
 
 
-def test_next_login_at_a_students_server_keeps_the_screen_without_asking_for_protected_names(ana, chat):
-    erasures = []
-    ana.on_logout, ana.has_external_servers = erasures.append, True
-    chat.protected_names = lambda: pytest.fail("it has asked the server")
-    log_out_before_switch(ana, "caio")
-    assert erasures == [False]
-
-
 @pytest.mark.parametrize(("user", "start_channel"), [("ana", ""), ("", ""), ("bia", None)])
 def test_first_login_a_repeated_one_or_a_scripts_logs_nobody_out(user, start_channel, ana):
     ana.user, ana.start_channel = user, start_channel

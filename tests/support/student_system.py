@@ -1,5 +1,6 @@
 """A student's programs on loopback, whose replies a test can replace."""
 
+import json
 import threading
 import time
 from contextlib import suppress
@@ -12,7 +13,7 @@ class StudentSystem:
     """One socket that plays the broker, its servers in turn, and the reference.
 
     Each of `servers` maps a service to the `data` of its reply, to the reply's bytes, or to a function from the
-    request's `data` to either. "*" stands for every service.
+    request's `data` to either. None sends no reply. "*" stands for every service.
     """
 
     def __init__(self, *servers):
@@ -34,6 +35,8 @@ class StudentSystem:
         }
         self.requests = []
         """The number of the server, and the service."""
+        self.raw_requests = []
+        self._proxy_lock = threading.Lock()
         self._thread = threading.Thread(target=self._serve)
 
     @property
@@ -43,11 +46,16 @@ class StudentSystem:
     def receivers_of(self, service):
         return [number for number, asked in self.requests if asked == service]
 
+    def publish(self, channel, user, text):
+        with self._proxy_lock:
+            self._proxy.send_multipart([channel.encode(), msgpack.packb({"user": user, "message": text})])
+
     def _serve(self):
         with suppress(zmq.ContextTerminated):
             while True:
                 *route, raw = self._socket.recv_multipart()
-                request = msgpack.unpackb(raw)
+                self.raw_requests.append(raw)
+                request = json.loads(raw) if raw.startswith(b"{") else msgpack.unpackb(raw)
                 service = request["service"]
                 number = len(self.requests) % len(self.servers)
                 self.requests.append((number, service))
@@ -55,6 +63,8 @@ class StudentSystem:
                 reply = server.get(service, server.get("*", self.defaults.get(service, {"status": "erro"})))
                 if callable(reply):
                     reply = reply(request["data"])
+                if reply is None:
+                    continue
                 if not isinstance(reply, bytes):
                     reply = msgpack.packb({"service": service, "data": reply})
                 self._socket.send_multipart([*route, reply])

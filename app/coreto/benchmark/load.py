@@ -32,6 +32,7 @@ import msgspec
 import zmq
 
 from coreto.client.client import Client
+from coreto.client.errors import RefusedError
 from coreto.net.request_frames import DELIMITER
 from coreto.net.sockets import PUBLICATIONS_QUEUE, Context, Socket, make_context, receive_all, send
 from coreto.net.threads import ThreadGroup
@@ -543,7 +544,10 @@ class _Run:
         with Client(self._job.broker, context=self._context) as client:
             client.is_command_line = True  # errors then advise flags such as --host
             if self._job.checked:
-                client.login(self._user)
+                if "seq" not in client.login(self._user):  # only a server with `history` numbers its messages
+                    raise RefusedError(
+                        _("This server can't be measured: the benchmark verifies its messages with `history`.")
+                    )
                 client.create_channel(self._channel)
             match self._job.work:
                 case "fanout":

@@ -38,6 +38,8 @@ class ElectionOutcome(NamedTuple):
     answers: Sequence[ServerAnswer]
     before: Coordinator | None
     after: Coordinator | None
+    is_known: bool = True
+    """False for a student's servers, which don't report how an election ends."""
 
 
 def request_election(
@@ -46,13 +48,18 @@ def request_election(
     timestamp: TimestampKind = "float",
     *,
     witnesses: Sequence[ListedServer] = (),
+    has_status: bool = True,
 ) -> ElectionOutcome:
     """Ask each of the servers to hold an election, and wait until they agree on a coordinator.
 
     They agree if all servers that answer name the same coordinator. But a server that is cut off never agrees. So it is
     also enough that a majority of the voters names it. `witnesses`: further servers that count for that majority. They
     are asked only for their status, and not for an election.
+
+    `has_status`: whether the servers are Coreto's. The assignment has no `status`, so others get only the request.
     """
+    if not has_status:
+        return ElectionOutcome(ask_each(context, servers, "election", timestamp), None, None, is_known=False)
     others = [witness for witness in witnesses if witness.name not in {server.name for server in servers}]
 
     def current_coordinator() -> Coordinator | None:

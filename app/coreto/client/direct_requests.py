@@ -105,6 +105,8 @@ def ask_direct(
     `key`, the request goes to the port for peers, `PEER_PORT_STEP` above that of `address`, which also accepts
     membership changes. `timeout_ms` replaces the usual waits for the connection and for the reply.
     """
+    if not address:
+        raise UnreachableError(_("The reference lists no address for this server."), "refused")
     target = _address_for_key(address, key)
     socket, monitor = _monitored_socket(context, zmq.DEALER, target, queue_until_connected=True, key=key)
     try:

@@ -35,6 +35,14 @@ class ArgumentError(RefusedError, ValueError):
         super().__init__(sentence, code, rule)
 
 
+class UnsupportedError(RefusedError):
+    """Raised instead of sending a request that a student's server need not know, and may crash on."""
+
+    def __init__(self) -> None:
+        sentence = _("This server can't do that: it is not part of the assignment.")
+        super().__init__(sentence, "bad_request", "unknown_service")
+
+
 class UnreachableError(ClientError):
     """Raised if no program answers at the address."""
 

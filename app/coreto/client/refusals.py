@@ -13,13 +13,23 @@ from collections.abc import Mapping, Sequence
 from string import Formatter
 from typing import Any
 
-from coreto.client.errors import ProtocolError, RefusedError
+from coreto.client.errors import (
+    ClientError,
+    ProtocolError,
+    RefusedError,
+    TimedOutError,
+    UnreachableError,
+    UnsupportedError,
+)
 from coreto.core.client.inbox import Fetch
 from coreto.net.own_address import host_of
 from coreto.net.security import is_network_address
 from coreto.texts import SENTENCES, _
 from coreto.wire.codec import UndecodableError
 from coreto.wire.publication import HistoryPage, read_history_page
+
+SILENT_SERVER = "silent_server"
+"""The `rule` of the error if a student's server does not answer."""
 
 
 def error_text_of(data: Mapping[str, Any]) -> str:
@@ -45,6 +55,16 @@ def refusal_of(code: str, data: Mapping[str, Any], fallback: str = "") -> Refuse
     if isinstance(fields, dict):
         refusal.name = str(fields.get("name", ""))
     return refusal
+
+
+def silent_server(code: str, *, is_write: bool) -> ClientError:
+    """Return the error for a request that has reached the broker, and that no student's server has answered."""
+    if code == "no_coordinator":
+        return UnreachableError(_("No server is connected to the broker: start your server."), code, SILENT_SERVER)
+    sentence = _("The server is not responding: check its terminal.")
+    if is_write:
+        sentence += " " + _("The request is not confirmed, but may have been carried out.")
+    return TimedOutError(sentence, "unknown", SILENT_SERVER)
 
 
 def teacher_needs_broker(broker: str, code: str) -> RefusedError:
@@ -126,6 +146,8 @@ def conflict_of(status: Mapping[str, Any]) -> str:
 
 def translated_refusal(error: RefusedError, name: str) -> RefusedError:
     """Return the refusal in the user's language, if possible. `name` is the user or channel that it is about."""
+    if isinstance(error, UnsupportedError):
+        return error
     if error.rule == "teacher_only" and error.name:  # it is translated, and names the teacher's machine
         return error
     template = SENTENCES.get(error.rule) or SENTENCES.get(error.code, "")

@@ -19,7 +19,7 @@ _EXPECTATIONS: dict[Expected, str] = {
 }
 
 
-def unreadable_reply(address: str, service: str, error: UnreadableReplyError, attempts: int = 1) -> ProtocolError:
+def unreadable_reply(address: str, service: str, error: UnreadableReplyError) -> ProtocolError:
     """Return the error for a reply to `service`. For a write, its code says that the outcome is unknown."""
     sentence = _(
         "The reply to '{service}' from {address} can't be read: expected {expected}, but got {excerpt}.",
@@ -28,8 +28,6 @@ def unreadable_reply(address: str, service: str, error: UnreadableReplyError, at
         expected=_(_EXPECTATIONS[error.expected], detail=error.detail),
         excerpt=error.excerpt,
     )
-    if attempts > 1:
-        sentence += " " + _("The request was sent {count} times, in case another server could answer.", count=attempts)
     if service in WRITES:
         outcome = _("The request is not confirmed, but may have been carried out.")
         return ProtocolError(f"{sentence} {outcome}", "unknown")

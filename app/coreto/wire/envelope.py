@@ -191,11 +191,12 @@ def is_failure(data: dict[str, Any]) -> bool:
 
 
 def names_in(service: str, data: dict[str, Any]) -> list[str]:
-    """Return the names in a reply to `users` or `channels`. A student's server may list a map for each name."""
+    """Return the names in a reply to `users` or `channels`. A student's server may list a map for each name,
+    or send one map whose keys are the names."""
     name_key = service.removesuffix("s")
     for key in (service, "users", "lista"):
         rows = data.get(key)
-        if isinstance(rows, list):
+        if isinstance(rows, list | dict):
             names = (row.get("name", row.get(name_key)) if isinstance(row, dict) else row for row in rows)
             return [name for name in names if isinstance(name, str)]
     return []

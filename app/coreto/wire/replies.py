@@ -140,7 +140,8 @@ class ListRow(msgspec.Struct, frozen=True):
     name: str
     rank: int
     address: str
-    is_coordinator: bool
+    is_coordinator: bool | None
+    """None if the server has not told the reference."""
     replica: str | None
     """Only Coreto's servers have a replica id."""
 
@@ -156,11 +157,14 @@ def list_maps(value: object) -> list[dict[str, Any]]:
 
 def read_list_row(row: Data) -> ListRow:
     replica = row.get("replica")
+    is_coordinator = row.get("coordinator")
+    # Coreto's reference says false of a student's server (empty `replica`) whose heartbeats don't have the field.
+    is_known = is_coordinator is True or (is_coordinator is False and replica != "")
     return ListRow(
         name=str(row.get("name", "")),
         rank=read_integer(row.get("rank")) or 0,
         address=read_address(row),
-        is_coordinator=row.get("coordinator") is True,
+        is_coordinator=is_coordinator if is_known else None,
         replica=replica if isinstance(replica, str) else None,
     )
 

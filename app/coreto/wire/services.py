@@ -432,6 +432,8 @@ READ_DEFINITIONS = {
 
 WRITES = frozenset(WRITE_DEFINITIONS)
 READS = frozenset(READ_DEFINITIONS)
+COURSE_SERVICES = frozenset({"login", "users", "channel", "channels", "publish", "message"})
+"""The services that the assignment demands of every server."""
 MESSAGE_KINDS = frozenset(kind for kind, write in WRITE_DEFINITIONS.items() if write.published == "message")
 """The writes that store a chat message."""
 USER_FIELDS = {

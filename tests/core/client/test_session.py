@@ -148,6 +148,22 @@ def test_open_requests_are_repeated_immediately_with_the_same_ids_after_a_discon
     assert ids(session) == ["id 1", "id 2"]
 
 
+@pytest.mark.parametrize(
+    ("has_coreto_servers", "code", "is_repeated"),
+    [(True, "", True), (None, "", False), (None, "unknown", True), (False, "", False), (False, "unknown", False)],
+)
+def test_write_is_repeated_only_if_the_servers_deduplicate(has_coreto_servers, code, is_repeated):
+    session = Session(str, DEFAULTS, has_coreto_servers=lambda: has_coreto_servers)
+    write(session)
+    session.submit("login", {}, NOW)
+    attempt, _login = session.take()
+    if code:
+        session.on_answer(attempt.token, failure(code), NOW)
+    session.on_disconnected(NOW)
+    session.tick(NOW + DEFAULTS.client_attempt)
+    assert [attempt.service for attempt in session.take()] == ["publish"] * is_repeated + ["login"]
+
+
 def test_answer_to_a_finished_request_is_ignored(session):
     number = write(session)
     (attempt,) = session.take()

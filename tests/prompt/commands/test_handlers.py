@@ -9,12 +9,12 @@ from datetime import UTC, datetime
 import pytest
 
 from coreto.client.cluster_state import SurveyedServer
-from coreto.client.errors import RefusedError, TimedOutError, UnreachableError
+from coreto.client.errors import ClientError, RefusedError, TimedOutError, UnreachableError, UnsupportedError
 from coreto.client.inbox import ChannelChange
 from coreto.output.json_data import data_of
 from coreto.output.render import render
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.interpreter.execute import execute, unsent_warnings
 from coreto.prompt.session import Mode
 from tests.prompt.conftest import NOON
 
@@ -142,7 +142,7 @@ def test_direct_messages_still_arrive_after_a_channel_with_the_users_name_was_re
 
 
 def test_channel_can_be_joined_if_the_servers_keep_no_history(run, session, chat, message):
-    chat.before_history = lambda: (_ for _ in ()).throw(RefusedError("Unknown service.", "refused"))
+    chat.before_history = lambda: (_ for _ in ()).throw(UnsupportedError())
     run("/join geral")
     chat.deliver(message("geral", "bia", "oi", 1))
     assert arrived(session) == ["oi"]
@@ -738,3 +738,19 @@ def test_renaming_another_channel_leaves_the_open_conversation_alone(run, sessio
     assert "prova" in session.known_names.joined
     run("still here")
     assert (session.open_conversation, chat.rooms["geral"][-1].message) == ("geral", "still here")
+
+
+def test_refused_retry_of_an_unanswered_message_is_not_called_unsent(session, chat):
+    execute(session, "/login ana")
+    execute(session, "/join geral")
+
+    def warning_after(failure, text):
+        chat.failure = failure
+        with pytest.raises(ClientError) as caught:
+            execute(session, text)
+        return unsent_warnings(text, caught.value)
+
+    no_quorum = RefusedError("No majority.", "no_quorum", "no_quorum")
+    assert warning_after(TimedOutError("No reply.", "unknown"), "oi") == ["This message may not have been sent: oi"]
+    assert warning_after(no_quorum, "oi") == ["This message may not have been sent: oi"]
+    assert warning_after(no_quorum, "tchau") == ["Not sent: tchau"]

@@ -35,6 +35,13 @@ def test_tables_are_written_as_sentences_for_screen_readers(session, line, said)
     assert screen_reader_lines(result)[1] == said
 
 
+def test_piped_line_over_the_limit_is_refused_and_ends_the_input(session):
+    errors = io.StringIO()
+    status = LineMode(session, io.StringIO(), errors).run(io.StringIO(f"/login caio\n{'x' * 100_001}\n/login eva\n"))
+    assert (status, session.user) == (1, "caio")
+    assert "A line has more than 100" in errors.getvalue()
+
+
 @pytest.mark.parametrize(("answer", "is_plain"), [("y\n", True), ("sim\n", True), ("n\n", False), ("", False)])
 def test_user_of_a_screen_reader_is_asked_about_plain_mode_at_the_first_start(tmp_path, monkeypatch, answer, is_plain):
     monkeypatch.setattr(screen_reader, "is_screen_reader_on", lambda: True)

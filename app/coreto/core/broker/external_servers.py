@@ -23,14 +23,12 @@ from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
 from coreto.texts import Catalogue
 from coreto.wire.envelope import read, write
-from coreto.wire.services import READS, WRITES, Incoming
+from coreto.wire.services import COURSE_SERVICES, READS, WRITES, Incoming
 
 PENDING_MAX = 4096
 """Maximum unanswered requests."""
 CLIENTS_MAX = 4096
 """Maximum client connections that are remembered."""
-COMMON_SERVICES = frozenset({"login", "users", "channel", "channels", "publish", "message"})
-"""The services that every server written for the course has."""
 STATEFUL_SERVICES = READS | WRITES
 """The services whose answers depend on what was stored. Each kind of server has only its own messages."""
 REQ_FRAMES = 2
@@ -98,7 +96,7 @@ class ExternalDispatch:
         is_coreto_client = len(route) > REQ_FRAMES
         # A new client goes to the external servers only with a request that all of them understand. From then on, all
         # its reads and writes go there, because Coreto's servers do not have its data.
-        external_services = COMMON_SERVICES if goes_external is None else STATEFUL_SERVICES
+        external_services = COURSE_SERVICES if goes_external is None else STATEFUL_SERVICES
         if not is_reachable or is_coreto_client or incoming.code_hash:
             goes_external = False
         elif incoming.refusal or incoming.service not in external_services:

@@ -23,13 +23,8 @@ ARRIVAL_TIMEOUT = 1.0
 REMEMBERED_MAX = 256
 """Maximum messages that are remembered until they arrive."""
 
-MessageKey = tuple[str, int, str]
-"""The channel of a message (or the recipient, if it is a direct message), its `seq`, and its text if that is 0."""
-
-
-def _key(topic: str, seq: int, text: str) -> MessageKey:
-    """Behind a student's server every `seq` is 0, so only the text tells messages apart."""
-    return topic, seq, "" if seq else text
+MessageKey = tuple[str, int]
+"""The channel of a message (or the recipient, if it is a direct message), and its `seq`."""
 
 
 class Origin(Enum):
@@ -87,7 +82,7 @@ class OwnMessages:
             self._sending = None
             if seq is None:
                 return
-            key = _key(topic, seq, message.message)
+            key = topic, seq
             if self._arrived_before_reply == key:
                 return
             if follows:
@@ -103,10 +98,14 @@ class OwnMessages:
                 _limit_size(self._maybe_stored)
             self._sending = None
 
+    def may_be_stored(self, topic: str, text: str) -> bool:
+        """Whether this message was sent before without a reply, and has not arrived since."""
+        return _Outgoing(topic, text) in self._maybe_stored
+
     def recognise(self, topic: str, seq: int, text: str) -> Origin:
         """Return where a message by this user was sent, which has arrived through the subscription. Call this once for
         each message."""
-        key = _key(topic, seq, text)
+        key = topic, seq
         with self._lock:
             if key in self._already_shown:
                 del self._already_shown[key]

@@ -49,7 +49,7 @@ def election_table(outcome: ElectionOutcome) -> Rows:
     """Return each server's reply, and below them whether the coordinator or its epoch has changed."""
     verdict = election_verdict(outcome)
     facts: dict[str, object] = {
-        "changed": outcome.before != outcome.after,
+        "changed": outcome.before != outcome.after if outcome.is_known else None,
         "coordinator": outcome.after.name if outcome.after else None,
         "verdict": verdict,
     }
@@ -58,6 +58,8 @@ def election_table(outcome: ElectionOutcome) -> Rows:
 
 
 def election_verdict(outcome: ElectionOutcome) -> str:
+    if not outcome.is_known:
+        return _("These servers don't report who has won: see their terminals.")
     if outcome.after is None:
         return _("The servers do not agree on a coordinator: is a majority of them running?")
     name = outcome.after.name

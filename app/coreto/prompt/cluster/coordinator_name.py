@@ -55,7 +55,7 @@ def _real_names(session: ChatSession) -> set[str]:
 def confirmed_coordinator(session: ChatSession) -> str:
     """Return the coordinator that a check of the cluster confirms, or an empty string.
 
-    External servers report no voters, so for them return the name that one server replies. Raise `ClientError` if no
+    External servers report no voters, so for them return the one that the reference lists. Raise `ClientError` if no
     server answers.
     """
     named_coordinator = str(session.chat.election().get("coordinator") or "")
@@ -76,6 +76,8 @@ def await_coordinator(session: ChatSession) -> str:
 
 
 def no_coordinator_sentence(view: ClusterView) -> str:
+    if view.state.service == "external":
+        return _("The coordinator is unknown: these servers don't report it.")
     if view.voters and view.state.service in ("unknown", "silent"):
         return _("No coordinator was confirmed by a majority in time.")
     return _("The servers have no coordinator at the moment.")

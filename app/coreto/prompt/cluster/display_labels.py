@@ -14,7 +14,12 @@ def with_display_labels(table: Rows) -> Rows:
     """Return a table of servers together with its version for a terminal (`Rows.brief`)."""
     states: dict[object, str] = {_(STATE_LABELS[state]): _(label) for state, label in DISPLAYED_STATES.items()}
     roles: dict[object, str] = {_(ROLE_LABELS["voter"]): _("follower")}
-    labels_by_key = {"state": states, "error": states, "part": roles}
+    labels_by_key: dict[str, dict[object, str]] = {
+        "state": states,
+        "error": states,
+        "part": roles,
+        "coordinator": {None: _("unknown")},
+    }
     labels = [labels_by_key.get(column.key) for column in table.columns]
     rows = tuple(
         tuple(names.get(cell, cell) if names else cell for names, cell in zip(labels, row, strict=True))

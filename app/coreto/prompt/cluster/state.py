@@ -234,7 +234,9 @@ def _describe_roles(state: ClusterState) -> Iterator[str]:
         yield _("the servers are not responding to the broker: only Coreto's own clients can write")
     elif state.broker == "silent":
         yield _("the broker is not responding: only Coreto's own clients can write")
-    if state.service == "external":  # a student's system has no proxy until part 2, and no reference until part 4
+    if state.service == "external":  # a student's system has no reference until part 4
+        if state.has_proxy is False:
+            yield _("the proxy is not responding, so messages are not published: start it")
         return
     if state.has_proxy is False:
         yield _("the proxy is not responding: only Coreto's own clients get new messages")

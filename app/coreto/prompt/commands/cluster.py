@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -15,7 +16,7 @@ from typing import Any
 import msgspec
 
 from coreto.client.cluster_state import SurveyedServer
-from coreto.client.errors import RefusedError, UnreachableError
+from coreto.client.errors import RefusedError, UnreachableError, UnsupportedError
 from coreto.client.membership import Members, may_fail
 from coreto.client.refusals import teacher_only
 from coreto.journal.event import Event
@@ -340,6 +341,8 @@ def _hold_election(session: ChatSession, server: str = "") -> Rows:
     _require_teacher(session)
     outcome = session.chat.hold_election(server)
     table = election_table(outcome)
+    if not outcome.is_known:
+        return table
     if outcome.after is None:
         raise ChatError(table.footer)
     if outcome.before != outcome.after:
@@ -388,7 +391,8 @@ def _announce(session: ChatSession, server: str) -> Done:
 
 def _publisher_address(session: ChatSession) -> str:
     if session.publisher is not None:
-        session.chat.status()  # the reply tells where the proxy is
+        with suppress(UnsupportedError):
+            session.chat.status()  # the reply tells where the proxy is
         return session.publisher()
     control = session.need_control()
     if any(role.name == "proxy" and role.state != "running" for role in control.in_force().roles):
