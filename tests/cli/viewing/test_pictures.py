@@ -10,6 +10,7 @@ import pytest
 
 from coreto.cli import main
 from coreto.journal.file import read_journal
+from coreto.journal.traffic_events import Logged, Snapshot
 from tests.support.journals import PICTURES
 
 KILL, PLOT = str(PICTURES / "kill-3.jsonl"), str(PICTURES / "plot-kill.jsonl")
@@ -84,11 +85,19 @@ def test_journal_is_exported_for_shiviz_and_as_json_lines(run, tmp_path):
     assert status == 0
     assert out.startswith("(?<host>")
     _header, events = read_journal(PICTURES / "kill-3.jsonl")
-    assert out.count("\n") == 2 + 2 * len(events)
+    assert out.count("\n") == 2 + 2 * sum(not isinstance(event, Snapshot) for event in events)
     file = tmp_path / "part.jsonl"
     assert run("export", "lines", KILL, "--last", "7", "--output", str(file))[0] == 0
     assert len(read_journal(file)[1]) >= 7
     assert run("diagram", str(file))[0] == 0
+
+
+def test_export_to_standard_output_keeps_a_unicode_line_separator_inside_its_json_line(run, tmp_path):
+    header, _events = read_journal(PICTURES / "kill-3.jsonl")
+    event = Logged(role="server", lane="s1", name="s1", text="one\u2028two")
+    (tmp_path / "run.jsonl").write_bytes(msgspec.json.Encoder().encode_lines([header, event]))
+    _status, out, _err = run("export", "lines", str(tmp_path / "run.jsonl"))
+    assert json.loads(out.split("\n")[1])["text"] == event.text
 
 
 @pytest.mark.parametrize(

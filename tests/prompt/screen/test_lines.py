@@ -18,7 +18,7 @@ from coreto.output.control_characters import write_lines
 from coreto.prompt.chat.saved_users import FileMemory
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.run import run_prompt
-from coreto.prompt.screen.line_mode import LineMode
+from coreto.prompt.screen.line_mode import LINE_CHARACTERS_MAX, LineMode
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
@@ -62,6 +62,12 @@ def test_same_chat_script_can_be_run_twice(run, chat):
         assert output.count("geral <ana> oi") == 2 * times - 1  # on joining, then in the history
         assert "The coordinator is s3." in output
     assert chat.closed
+
+
+def test_line_past_the_limit_ends_the_input_after_the_earlier_commands(run):
+    status, output, errors = run(f"/users\n{'x' * (LINE_CHARACTERS_MAX + 1)}\n/election\n")
+    assert (status, "bia" in output, "coordinator" in output) == (1, True, False)
+    assert errors.startswith(f"A line has more than {LINE_CHARACTERS_MAX} characters")
 
 
 def test_failed_line_does_not_stop_the_next_ones(run):

@@ -233,13 +233,18 @@ def _write_parts(parts: Iterable[str], path: Path, progress_line: WorkingLine) -
     for part in parts:
         if sys.stdout.isatty():
             progress_line.end()
-        write_lines(sys.stdout, part.splitlines())
+        _print_text(part)
     return DONE
+
+
+def _print_text(text: str) -> None:
+    # Not `splitlines`, which would also break a JSON string at a character such as U+2028.
+    write_lines(sys.stdout, text.removesuffix("\n").split("\n"))
 
 
 def _write(text: str, path: Path) -> int:
     if str(path) == "-":
-        write_lines(sys.stdout, text.splitlines())
+        _print_text(text)
     else:
         write_new(path, text, say)
         say(_("Saved in {file}.", file=path))

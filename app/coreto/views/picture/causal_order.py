@@ -78,7 +78,7 @@ def causal_order(events: Sequence[Event], omitted_types: frozenset[type[Event]] 
     """Merge the events of all lanes, ordered by cause and time. The events of each lane must already be in order."""
     sorter = _CausalSorter(late_message_ids(events))
     for block, earliest_later_time in blocks_of(events):
-        sorter.add(event for event in block if type(event) not in omitted_types)
+        sorter.add([event for event in block if type(event) not in omitted_types])
         yield from sorter.take_until(earliest_later_time - SKEW_SECONDS)
         while sorter.give_up_waiting(earliest_later_time - 2 * SKEW_SECONDS):
             yield from sorter.take_until(earliest_later_time - SKEW_SECONDS)
@@ -119,10 +119,10 @@ class _CausalSorter:
         """Yield the queued events up to a time, except those that wait for a message. This runs once for each event."""
         queues, heads, hops, waiting = self._queues, self._heads, self._hops, self._waiting
         while heads and heads[0][0] <= time:
-            event = heads[0][2]
+            _time, position, event = heads[0]
             hop = None
             if type(event) is Received and (hop := hops.get(event.message)) is not None and not hop.is_sent:
-                if heads[0][1] not in self._orphans:
+                if position not in self._orphans:
                     waiting.setdefault(event.message, []).append(heappop(heads))
                     continue
                 hop = None

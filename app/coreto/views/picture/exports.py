@@ -17,7 +17,7 @@ from coreto.journal.traffic_events import Received, Sent
 from coreto.views.event_descriptions import describe_event
 from coreto.views.picture.causal_order import Step
 
-LINES_PER_PART = 2_000
+LINES_PER_PART = 500
 DESCRIPTIONS_KEPT = 4_096
 SHIVIZ_PATTERN = r"(?<host>\S+) (?<clock>\{.*\}) (?<time>\S+) (?<lamport>\d+)\n(?<event>.*)"
 """The regular expression with which ShiViz parses the events, in JavaScript syntax."""
