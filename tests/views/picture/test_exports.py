@@ -5,14 +5,14 @@ import re
 
 import pytest
 
-from coreto.journal.file import Header, read_journal
+from coreto.journal.file import VERSION, Header, read_journal
 from coreto.journal.traffic_events import Received
 from coreto.views.event_descriptions import describe_event
 from coreto.views.picture.causal_order import History, causal_order
 from coreto.views.picture.exports import json_lines, shiviz_log
 from tests.support.journals import real
 
-HEADER = Header(journal="coreto", version=1, program="0.1.0", command="up", started=1.0)
+HEADER = Header(journal="coreto", version=VERSION, program="0.1.0", command="up", started=1.0)
 EVENTS = 200
 
 
