@@ -162,6 +162,13 @@ def test_own_message_is_shown_once_and_gets_its_tick_only_from_the_reply(prompt,
         assert shown_until(session, system, "after") == [("oi", False, False)]
 
 
+def test_publication_on_the_users_topic_is_a_direct_message(prompt):
+    session, system = prompt({})
+    execute(session, "/login ana")
+    wait_until(lambda: system.publish("ana", "bia", "psiu") or session.take_received(), "the publication")
+    assert session.shown_messages[-1].direct
+
+
 @pytest.mark.parametrize(
     ("reply", "words", "warning"),
     [

@@ -44,6 +44,8 @@ class CourseChat:
     def __init__(self, chat: NetworkChat) -> None:
         self._chat = chat
         self._has_history = "history" in chat.directory.course_services
+        self._user = ""
+        """The user whose direct messages this chat receives."""
         self._lock = threading.Lock()
         self._sending: _Echo | None = None
         self._early_echoes: list[Received] = []
@@ -105,6 +107,8 @@ class CourseChat:
         return reply if self._has_history else reply | {"seq": None}
 
     def follow(self, topic: str, *, direct: bool = False, after: int | None = None) -> None:
+        if direct:
+            self._user = topic
         self._chat.follow(topic, direct=direct, after=after if self._has_history else NO_HISTORY)
 
     def arrivals(self) -> Sequence[Received | ChannelChange]:
@@ -119,7 +123,10 @@ class CourseChat:
             ]
             self._early_echoes = []
             messages = []
-            for publication in publications:
+            for received in publications:
+                # The assignment fixes only a publication's topic, so nothing else says that a message is direct.
+                is_direct = received.direct or received.topic == self._user
+                publication = msgspec.structs.replace(received, direct=is_direct, seq=0, index=0)
                 echo = _Echo(publication.topic, publication.user, publication.message)
                 if echo in self._confirmed:
                     self._confirmed.remove(echo)
@@ -131,5 +138,5 @@ class CourseChat:
                 else:
                     # Nothing can confirm it, so a person would see a warning on every message. Scripts get the mark.
                     is_trusted = self._chat.is_interactive
-                    messages.append(msgspec.structs.replace(publication, confirmed=is_trusted, seq=0, index=0))
+                    messages.append(msgspec.structs.replace(publication, confirmed=is_trusted))
             return messages

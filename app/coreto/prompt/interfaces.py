@@ -1,7 +1,7 @@
 """The interfaces through which the prompt uses the cluster, and stores data on this computer.
 
-`ChatConnection` is the main one: `client.chat.NetworkChat` implements it. `Memory` is what the prompt keeps in local
-files, and `chat.saved_users.FileMemory` implements it.
+`ChatConnection` is the main one: `client.chat.NetworkChat` implements it, and `client.course_chat.CourseChat` does for
+a student's server. `Memory` is what the prompt keeps in local files, and `chat.saved_users.FileMemory` implements it.
 
 Only one thread at a time may send requests through a `ChatConnection`. The exceptions: another thread may call
 `check_cluster` and `names`, one more thread may use `background`, and any thread may ask about the cluster, and call

@@ -105,6 +105,12 @@ def test_new_user_can_send_a_message_after_typing_only_a_name(person, chat):
     ana.has_typed("Your name?")
 
 
+def test_confirmed_message_without_a_number_is_shown_with_its_tick(ana, chat):
+    chat.publish = lambda *_fields: {"status": "OK"}
+    ana.types(f"oi{ENTER}")
+    ana.sees("✓ <ana> oi")
+
+
 def test_messages_arrive_above_the_line_being_typed(ana, chat):
     ana.types("half a ")
     ana.has_typed("ana> half a")

@@ -317,9 +317,11 @@ class TerminalPrompt:
         view = self._session.view
         conversation = self._session.open_conversation
         columns = self._columns()
-        if isinstance(outcome, Sent) and outcome.message.direct and not outcome.arrives_by_subscription:
-            # This prompt is not subscribed to the recipient's direct messages, so show the sent message here.
-            return paint_message(outcome.message, view, conversation, columns)
+        if isinstance(outcome, Sent) and not outcome.arrives_by_subscription:
+            # No subscription will show the message: it is for somebody else, or a student's server has no history.
+            message = outcome.message
+            if message.direct or self._session.follows(message.conversation, direct=False):
+                return paint_message(message, view, conversation, columns)
         return paint(outcome, view, conversation, columns, self._days)
 
     # Received messages.
