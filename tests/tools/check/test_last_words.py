@@ -58,6 +58,14 @@ def test_crashed_client_shows_its_error_step_and_lines_everywhere():
     assert "oi &lt;b&gt;" in report_page(report)
 
 
+def test_server_that_answers_in_no_format_shows_the_error_of_each():
+    errors = ["server.py, line 6: AttributeError", "server.py, line 5: ExtraData"]
+    ends = (Exited(time=1.0, program="copy 1", reason="status 1", error=error, excused=True) for error in errors)
+    record = ProgramRecord(tuple(ends))
+    report = CheckReport("server", 1, judged("server", record), record)
+    assert [words["error"] for words in report_data(report)["output"]] == errors
+
+
 @pytest.fixture
 def with_advice():
     verdicts = judged("server", good("server"))

@@ -33,9 +33,15 @@ def last_words(report: CheckReport) -> list[LastWords]:
     if not report.problems:
         return []
     ends = [entry for entry in report.record.entries if isinstance(entry, Exited)]
-    # A crash on a deliberately invalid request matters only if a verdict is about it.
+    # An *excused* exit followed a deliberately invalid request, or a first request in a format that the checker was
+    # only trying. It matters if a verdict is about it, or if no format got a reply: then any may show the real bug.
+    has_sent = any(
+        isinstance(entry, ProgramMessage) and entry.sent and entry.hop != "reference" for entry in report.record.entries
+    )
     failed_ends = [
-        end for end in ends if (end.reason and end.reason in causes) or (not end.excused and (end.reason or end.error))
+        end
+        for end in ends
+        if (end.reason or end.error) and (not end.excused or not has_sent or (end.reason and end.reason in causes))
     ]
     first_by_error: dict[str, Exited] = {}
     for end in failed_ends:
@@ -68,12 +74,12 @@ def _steps(entries: Sequence[AnyEntry], *, is_client: bool, has_exited: bool) ->
     """Yield a sentence for each entry that may have been a program's last step."""
     service = "?"
     for entry in entries:
-        if isinstance(entry, TypedLine):
+        # A stuck program ignores what is typed or published, so that says nothing about where it is stuck.
+        if isinstance(entry, TypedLine) and has_exited:
             yield _("It stopped after Coreto typed “{text}”.", text=entry.text)
         elif not isinstance(entry, ProgramMessage) or entry.withheld:
             continue
         elif entry.hop == "proxy":
-            # A stuck program goes on receiving publications, so they say nothing about where it is stuck.
             if has_exited and not entry.sent:
                 yield _("It stopped after it received a publication on “{topic}”.", topic=printable(topic_of(entry)))
         elif entry.sent == (is_client or entry.hop == "reference"):  # a request

@@ -90,9 +90,10 @@ def advice_of(report: Report | None) -> Sequence[AnyVerdict]:
 
 def format_notice(report: CheckReport) -> str:
     """Return the notice that a program is checked in the 2025 format, if it may have been written for another: the user
-    has chosen another edition, or the program sends messages and gets no further than the first rules."""
-    is_misunderstood = report.count("not reached") > report.count("ok") and report.record.messages("broker", sent=True)
-    if report.edition == DEFAULT_EDITION and not is_misunderstood:
+    has chosen another edition, or none of the program's messages has a `service`."""
+    sent_messages = report.record.messages("broker", sent=True)
+    has_own_format = sent_messages and not any(body_of(message).service for message in sent_messages)
+    if report.edition == DEFAULT_EDITION and not has_own_format:
         return ""
     return _(
         "This check uses the 2025 message format. In 2026 each group designs its own: to check a project with your own "
