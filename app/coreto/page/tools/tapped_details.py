@@ -7,6 +7,7 @@ exported file all look the same to the browser (`files/tap/store.js`).
 from __future__ import annotations
 
 import threading
+import zlib
 from collections import deque
 from collections.abc import Iterable, Iterator
 
@@ -22,6 +23,9 @@ BYTES_MAX = 32 << 20
 """Maximum size of what is kept: about half an hour of a project of the course. The oldest is dropped first."""
 BLOCK_BYTES = 64 << 10
 """Rows are kept and dropped in blocks of about this size. A line of the stream carries at most one block."""
+
+_Block = dict[str, list[msgspec.Raw]]
+_decode_block = msgspec.json.Decoder(_Block).decode
 
 
 def finding_details(finding: Found) -> dict[str, object]:
@@ -40,11 +44,13 @@ class TappedDetails(ServerPart):
 
     def __init__(self, events: Iterable[Event] = ()) -> None:
         self._lock = threading.Lock()
-        self._blocks: deque[dict[str, list[msgspec.Raw]]] = deque(maxlen=BYTES_MAX // BLOCK_BYTES)
-        self._block_count = 0
-        """The number of blocks that were ever begun."""
-        self._free_bytes = 0
-        """The room that is left in the last block."""
+        self._full_blocks: deque[bytes] = deque(maxlen=BYTES_MAX // BLOCK_BYTES)
+        """Compressed, which makes them about ten times smaller."""
+        self._open_block: _Block = {"messages": [], "lines": []}
+        self._open_number = 0
+        """The number of blocks before the open one, including those that were dropped."""
+        self._free_bytes = BLOCK_BYTES
+        """The room that is left in the open block."""
         for event in events:
             self.record(event)
 
@@ -82,15 +88,17 @@ class TappedDetails(ServerPart):
         raw = msgspec.json.encode(row)
         with self._lock:
             if self._free_bytes <= 0:
-                self._blocks.append({"messages": [], "lines": []})
-                self._block_count += 1
+                self._full_blocks.append(zlib.compress(msgspec.json.encode(self._open_block), level=1))
+                self._open_block = {"messages": [], "lines": []}
+                self._open_number += 1
                 self._free_bytes = BLOCK_BYTES
-            self._blocks[-1][key].append(msgspec.Raw(raw))
+            self._open_block[key].append(msgspec.Raw(raw))
             self._free_bytes -= len(raw)
 
     def lines(self) -> list[dict[str, object]]:
         """Return everything, as the lines of an exported file."""
-        return [{"tapped": block} for block in self._blocks]
+        blocks = [*map(_unpacked, self._full_blocks), self._open_block]
+        return [{"tapped": block} for block in blocks if any(block.values())]
 
     def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
         if call.access_level == "chat":
@@ -100,17 +108,21 @@ class TappedDetails(ServerPart):
         rows_sent = {"messages": 0, "lines": 0}
         while True:
             with self._lock:
-                oldest_number = self._block_count - len(self._blocks)
+                oldest_number = self._open_number - len(self._full_blocks)
                 # Its block has been dropped.
                 if block_number < oldest_number:
                     block_number = oldest_number
                     rows_sent = dict.fromkeys(rows_sent, 0)
-                block = self._blocks[block_number - oldest_number] if self._blocks else {}
+                is_full = block_number < self._open_number
+                block = _unpacked(self._full_blocks[block_number - oldest_number]) if is_full else self._open_block
                 new_rows = {key: rows[rows_sent[key] :] for key, rows in block.items()}
-                # Only the last block can still grow.
-                if block_number < self._block_count - 1:
+                if is_full:
                     block_number += 1
                     rows_sent = dict.fromkeys(rows_sent, 0)
                 else:
                     rows_sent = {key: count + len(new_rows.get(key, ())) for key, count in rows_sent.items()}
             yield json_line({"tapped": new_rows}) if any(new_rows.values()) else b""
+
+
+def _unpacked(compressed_block: bytes) -> _Block:
+    return _decode_block(zlib.decompress(compressed_block))
