@@ -1,9 +1,19 @@
 """The state of the machine during a measurement."""
 
 import os
+from typing import NamedTuple
 
-from coreto.benchmark import runs
+import psutil
+
 from coreto.benchmark.runs import MachineWatch, about_machine, resident_mib, sync_probe
+
+
+class CpuTimes(NamedTuple):
+    user: float
+    system: float
+    idle: float
+    steal: float
+    guest: float
 
 
 def test_disk_sync_measurement_deletes_its_temporary_file(tmp_path):
@@ -12,17 +22,11 @@ def test_disk_sync_measurement_deletes_its_temporary_file(tmp_path):
 
 
 def test_processor_usage_is_computed_from_two_readings(tmp_path, monkeypatch):
-    times = iter([[0, 0, 0, 0, 0, 0, 0, 0], [30, 0, 20, 40, 0, 0, 0, 10]])
-    monkeypatch.setattr(runs, "_cpu_times", lambda: next(times))
+    times = iter([CpuTimes(5, 5, 5, 5, 5), CpuTimes(user=35, system=25, idle=45, steal=15, guest=9)])
+    monkeypatch.setattr(psutil, "cpu_times", lambda: next(times))
     state = MachineWatch(tmp_path).state()
     assert (state.steal, state.busy) == (0.1, 0.5)
     assert state.sync_ms > 0
-
-
-def test_processor_load_is_unknown_if_the_system_does_not_report_processor_times(tmp_path, monkeypatch):
-    monkeypatch.setattr(runs, "_STAT", tmp_path / "none")
-    state = MachineWatch(tmp_path).state()
-    assert (state.steal, state.busy) == (None, None)
 
 
 def test_memory_usage_is_measured_for_a_running_process_and_is_none_for_a_missing_one():

@@ -35,7 +35,7 @@ def test_malformed_conversations_are_a_protocol_error():
         pager({"places": 7}).places({"user": "ana"}, with_omitted=False)
 
 
-def test_listing_channel_topics_fails_if_the_reply_is_always_oversized():
+def test_listing_channel_topics_fails_if_the_reply_is_always_partial():
     with pytest.raises(ClientError, match="there"):
         pager({"channels": ["geral"], "partial": True}).channel_details("topics")
 

@@ -22,7 +22,6 @@ VISIBLE = {
     ],
     "publish": [{"user": user, "channel": "geral", "message": "x"} for user in ("bia", "caio")],
     "message": [{"src": user, "dst": "caio", "message": "x"} for user in ("bia", "caio")],
-    "clock": [{"adjust": 34}, {"time": 1_700_000_034.0}],
     "rank": [{"user": "palavrão", "address": "tcp://*:1"}],
     "heartbeat": [{"user": "palavrão", "address": "tcp://*:1", "coordinator": True, "epoch": 99}],
 }
@@ -31,6 +30,7 @@ INVISIBLE = {
     "claim": [{"user": "ana", "name_code": OTHER_CODE}],
     "moderate": [{"action": "open"}, {"action": "unmute", "user": "bia"}, {"action": "admit"}],
     "place": [{"user": "bia", "place": "geral", "joined": True}],
+    "clock": [{"adjust": 34}, {"time": 1_700_000_034.0}],
     "history": [{"channel": "geral"}],
     "search": [{"user": "bia", "text": "x"}],
     "places": [{"user": "bia"}],
@@ -132,5 +132,6 @@ def test_students_server_stays_listed_after_the_class_is_closed():
 
 def test_clock_change_event_records_the_requesters_ip_address():
     classroom = Classroom()
-    classroom.attempt("clock", {"adjust": 34})
+    classroom.node.on_request(ROUTE, request("clock", adjust=34), classroom.time.now, trusted=True, source=BIAS_MACHINE)
+    classroom.end_turn()
     assert [event.by for event in classroom.seen()["clocks"]] == [BIAS_MACHINE]

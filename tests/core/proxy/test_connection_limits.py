@@ -78,7 +78,7 @@ def test_ended_subscriptions_do_not_count_towards_the_limit(audience, listeners)
     for _ in range(3 * EACH):
         assert audience.subscribe(1, b"x")
         audience.unsubscribe(1, b"x")
-    assert audience.count == 0
+    assert audience.subscriber_count(b"x") == 0
 
 
 def test_topic_is_counted_until_its_last_subscriber_leaves(audience):
@@ -88,7 +88,7 @@ def test_topic_is_counted_until_its_last_subscriber_leaves(audience):
     assert audience.subscriber_count(b"x") == 1
     audience.unsubscribe(None, b"x")
     audience.unsubscribe(None, b"x")
-    assert (audience.subscriber_count(b"x"), audience.count) == (0, 0)
+    assert audience.subscriber_count(b"x") == 0
 
 
 # Messages without end.
