@@ -38,7 +38,7 @@ class CourseChat:
     """Implements the prompt's `ChatConnection` for a student's server, on the connections of a `NetworkChat`.
 
     What is not defined here goes to that chat. Its admin commands use the reference and the servers' own ports, and
-    its other requests raise `UnsupportedError` before anything is sent (see `Client.require_service`).
+    its other requests raise `UnsupportedError` before anything is sent (see `Client._require_service`).
     """
 
     def __init__(self, chat: NetworkChat) -> None:
