@@ -6,7 +6,8 @@ import time
 import msgpack
 import pytest
 
-from coreto import Client, ProtocolError
+from coreto import Client, ProtocolError, RefusedError
+from coreto.benchmark.load import Job, run_job
 from coreto.client.chat import NetworkChat
 from coreto.client.directory import Directory
 from coreto.core.settings import Settings
@@ -157,3 +158,9 @@ def test_location_with_an_absurd_port_is_ignored():
     directory = Directory(ServerList("c", "s1", {}, locations={"proxy": "tcp://127.0.0.1:" + "9" * 5000}))
     directory.absent_roles = {"proxy"}
     assert directory.address_of("proxy", "tcp://127.0.0.1:1") == "tcp://127.0.0.1:1"
+
+
+def test_benchmark_says_why_it_cannot_measure_a_server_without_history():
+    with StudentSystem() as system, pytest.raises(RefusedError, match="can't be measured"):
+        run_job(Job("publish", system.address))
+    assert system.requests == [(0, "login")]

@@ -115,7 +115,7 @@ class ProcessCluster(Layout):
         for name in self.servers:
             self.start_server(name, "--genesis", str(len(self.servers)))
         for shape, bind in self.views.items():
-            self.start(f"view-{shape}", "view", "--shape", shape, "--bind", bind, "--proxy-sub", self.xpub)
+            self.start(f"view-{shape}", "view", "--publications", shape, "--bind", bind, "--proxy-sub", self.xpub)
         try:
             for role in self.roles.values():
                 role.wait_said("is listening on")

@@ -109,7 +109,7 @@ def test_separately_started_proxy_publishes_in_the_chosen_format(tmp_path, conte
 @pytest.mark.parametrize("shape", ["text", "json"])
 def test_separately_started_view_uses_the_proxy_given_by_its_flag(cluster, context, speak, shape):
     address = free_address()
-    arguments = ["view", "--shape", shape, "--bind", address, "--proxy-sub", cluster.proxy]
+    arguments = ["view", "--publications", shape, "--bind", address, "--proxy-sub", cluster.proxy]
     command = [*COMMAND, *arguments]
     with subprocess.Popen(command, stderr=subprocess.PIPE, encoding="utf-8", env=environment()) as process:
         try:
