@@ -28,8 +28,9 @@ DELAY_SECONDS = 2.0
 CAPTURE_LAG_SECONDS = 1.0
 """tcpdump holds packets back for up to this long, so a reply is not missing until that time has passed too."""
 COPY_MESSAGES_MAX = 20_000
+COPY_CONNECTIONS_MAX = 1_000
 COPY_BYTES_MAX = 256 << 20
-"""The copy is given up at the first of these two limits. Most of its bytes may belong to other programs."""
+"""The copy is given up at the first of these limits. Most of its bytes may belong to other programs."""
 STUDY_SHARE = 0.2
 """Maximum share of the time that is spent on studying the copy."""
 
@@ -65,7 +66,11 @@ class LiveTap:
             self._sharing.feed(data)
             self._add_to_copy(data)
         is_due = bool(self._waiting) and self._waiting[0].arrived <= now - DELAY_SECONDS
-        is_last_study = self.tap.messages >= COPY_MESSAGES_MAX or self._bytes_received >= COPY_BYTES_MAX
+        is_last_study = (
+            self.tap.messages >= COPY_MESSAGES_MAX
+            or self.tap.connection_count >= COPY_CONNECTIONS_MAX
+            or self._bytes_received >= COPY_BYTES_MAX
+        )
         if is_due and (now >= self._next_study_at or is_last_study):
             began = time.monotonic()
             self._study()
@@ -86,7 +91,7 @@ class LiveTap:
     def _deliver(self, arrived_by: float) -> None:
         while self._waiting and self._waiting[0].arrived <= arrived_by:
             piece = self._waiting.popleft()
-            self._sharing.place_new_sockets(self.tap.layout, self._bytes_delivered + len(piece.data))
+            self._sharing.place_new_sockets(self.tap.layout, self._bytes_delivered, len(piece.data))
             self.tap.feed(piece.data)
             self._bytes_delivered += len(piece.data)
             if self.tap.packet_time:

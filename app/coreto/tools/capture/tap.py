@@ -79,7 +79,7 @@ class Tap:
         """`sink` gets the events of a journal, and `on_message` each message. `names` has host names by address.
 
         `after` is a tap that has read the beginning of the same capture (the preview in `files`). This tap takes over
-        its hosts and conclusions, so that they hold from the first message on. `layout` is then ignored.
+        its hosts and conclusions, so that they hold from the first message on. Only a preview has a `layout`.
 
         `has_direct` is false if the system's assignment has no direct messages.
         """
@@ -107,6 +107,7 @@ class Tap:
         self._findings = Findings(self._on_finding)
         self._watchers = Watchers(self._findings, self._hosts, self._has_unread, self.meaning)
         self._posts = Posts(self.meaning, self._watchers.replicas.on_accepted)
+        self._is_preview = layout is not None
         self._dead_coordinators: set[Host] = set()
         """In a capture: the coordinators whose end the journal has, and that have not come back."""
         self._formats = FormatCounts()
@@ -213,6 +214,10 @@ class Tap:
         return self._network.now
 
     @property
+    def connection_count(self) -> int:
+        return self._watchers.connecting.connection_count
+
+    @property
     def layout(self) -> Layout:
         return self._hosts.layout
 
@@ -272,7 +277,7 @@ class Tap:
             self._watchers.on_subscription(message, direction)
             if self._journal:
                 self._journal.message(message)
-        else:
+        elif not self._is_preview:  # a preview's findings are not used, and the purposes take time to infer
             act = self.meaning.act(message)
             about_posts = self._posts.follow(message, act)
             if self._journal:

@@ -107,33 +107,30 @@ class SharedAddresses:
         assert self._sockets is not None
         return self._sockets.kind_of(socket_id)
 
-    def place_new_sockets(self, layout: Layout, byte_count: int) -> None:
-        """Add the sockets in the first `byte_count` bytes of the stream to a layout that a tap is using. Each goes to
-        the program that has most of the sockets of its group, and those that the layout has already stay put."""
+    def place_new_sockets(self, layout: Layout, bytes_read: int, piece_size: int) -> None:
+        """Complete the layout of a tap that has read `bytes_read` bytes of the stream, for its next piece. Each new
+        socket goes to the program that has most of the sockets of its group; the known ones stay where they are."""
         if self._sockets is None:
             return
-        due_sockets = [
-            socket
-            for socket in self._sockets.by_host.values()
-            if socket.seen_at_byte < byte_count and socket.id.machine in layout.machines
-        ]
-        new_sockets = [socket for socket in due_sockets if socket.id not in layout.programs]
-        if not new_sockets:
+        sockets = self._sockets.by_host.values()
+        closed_sockets = [socket for socket in sockets if socket.seen_at_byte < bytes_read and socket.ended < math.inf]
+        closed_sockets.sort(key=lambda socket: socket.ended)
+        if forgotten := set(closed_sockets[:-CLOSED_SOCKETS_MAX]):
+            self._sockets.forget(forgotten)
+            for socket in forgotten:
+                layout.programs.pop(socket.id, None)
+        due_ids = [socket.id for socket in sockets if socket.seen_at_byte < bytes_read + piece_size]
+        new_ids = [one for one in due_ids if one.machine in layout.machines and one not in layout.programs]
+        if not new_ids:
             return
         groups = join_sockets(self._sockets.by_host, self._election_topic)
         known_programs: dict[Program, Counter[Program]] = defaultdict(Counter)
-        for socket_id in groups.keys() & layout.programs.keys():
-            known_programs[groups[socket_id]][layout.programs[socket_id]] += 1
-        closed_sockets = [socket for socket in due_sockets if socket.ended < math.inf and socket.id in layout.programs]
-        for socket in new_sockets:
-            group = groups[socket.id]
-            candidates = known_programs[group]
-            layout.programs[socket.id] = max(candidates, key=candidates.__getitem__, default=group)
-        closed_sockets.sort(key=lambda socket: socket.ended)
-        forgotten = set(closed_sockets[:-CLOSED_SOCKETS_MAX])
-        self._sockets.forget(forgotten)
-        for socket in forgotten:
-            del layout.programs[socket.id]
+        for socket_id, group in groups.items():
+            if socket_id in layout.programs:
+                known_programs[group][layout.programs[socket_id]] += 1
+        for socket_id in new_ids:
+            candidates = known_programs[groups[socket_id]]
+            layout.programs[socket_id] = max(candidates, key=candidates.__getitem__, default=groups[socket_id])
 
     def _surely_shared(self) -> dict[str, str]:
         """Return each address that programs certainly share, with the address that identifies its machine."""
