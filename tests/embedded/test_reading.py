@@ -165,8 +165,7 @@ def test_client_lists_all_conversations_even_if_they_span_several_replies(ana):
 
 
 def test_client_returns_all_channel_topics_even_if_they_span_several_replies(ana, monkeypatch):
-    for module in ("core.chat.reads", "client.paging"):
-        monkeypatch.setattr(f"coreto.{module}.LIST_BYTES_MAX", 3 * TEXT_BYTES)
+    monkeypatch.setattr("coreto.core.chat.reads.LIST_BYTES_MAX", 3 * TEXT_BYTES)
     topics = {f"topic-{number}": text_of(number, TEXT_BYTES) for number in range(5)}
     for channel, topic in topics.items():
         ana.create_channel(channel, "ana")
