@@ -92,4 +92,5 @@ def test_large_journal_with_a_bad_line_keeps_all_events_before_it(monkeypatch, t
     (tmp_path / "bad.jsonl").write_bytes(b"".join([*lines[:200], b"\n", *lines[200:700], b"{]\n", *lines[700:]]))
     with pytest.raises(JournalError, match="Line 702 ") as caught:
         open_journal(tmp_path / "bad.jsonl")
-    assert list(caught.value.events) == read_journal(JOURNAL)[1][:699]
+    (tmp_path / "good.jsonl").write_bytes(b"".join(lines[:700]))
+    assert list(caught.value.events) == read_journal(tmp_path / "good.jsonl")[1]

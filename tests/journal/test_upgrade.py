@@ -45,11 +45,11 @@ def test_decreasing_lamport_timestamp_is_removed_only_from_version_1(read, versi
 
 def test_log_of_version_1_is_rebuilt_from_the_applied_entries(read):
     elected = RoleChanged(role="server", name="s2", state="coordinator", epoch=4, index=8, reason="elected")
-    events = read(1, [elected, applied(7, 1.0), applied(8, 2.001), applied(9, 2.002)])
+    events = read(1, [elected, applied(7, 1.0), applied(8, 2.0)])
     reports = [event for event in events if isinstance(event, LogChanged)]
     assert [(report.commit, report.entries[-1].epoch, report.entries[-1].owner) for report in reports] == [
         (7, 0, ""),
-        (9, 4, "s2"),
+        (8, 4, "s2"),
     ]
 
 

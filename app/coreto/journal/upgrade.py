@@ -23,8 +23,6 @@ EPOCHS_MAX = 100
 """How many epochs are remembered to rebuild a log."""
 ENTRIES_MAX = 12
 """Maximum entries in a rebuilt report of a log."""
-REPORT_SECONDS = 0.02
-"""A log that changes again within this time isn't reported in between. A busy server's own reports skip states too."""
 
 
 class JournalUpgrade:
@@ -54,12 +52,11 @@ class JournalUpgrade:
     def _with_log_reports(self, events: list[Event]) -> Iterator[Event]:
         """Version 1 has no `LogChanged`. Rebuild it from what a server applied: those entries are in its log, on its
         disk, and committed."""
-        reported_positions = _positions_to_report(events)
-        for position, event in enumerate(events):
+        for event in events:
             yield event
             if isinstance(event, RoleChanged) and event.state in ("establishing", "coordinator"):
                 self._epoch_starts = [*self._epoch_starts[-EPOCHS_MAX:], event]
-            elif isinstance(event, Applied) and position in reported_positions:
+            elif isinstance(event, Applied):
                 yield self._log_report(event)
 
     def _log_report(self, event: Applied) -> LogChanged:
@@ -85,16 +82,6 @@ class JournalUpgrade:
         """Return the epoch of a committed entry and its coordinator, or 0 if it began before the journal."""
         starts = (start for start in reversed(self._epoch_starts) if start.index <= index)
         return next(((start.epoch, start.name) for start in starts), (0, ""))
-
-
-def _positions_to_report(events: list[Event]) -> set[int]:
-    """Choose a server's last `Applied` in every `REPORT_SECONDS`."""
-    last_positions = {
-        (event.name, event.time // REPORT_SECONDS): position
-        for position, event in enumerate(events)
-        if isinstance(event, Applied)
-    }
-    return set(last_positions.values())
 
 
 def _with_reading(event: ClockRound) -> ClockRound:
