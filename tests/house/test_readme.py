@@ -39,7 +39,7 @@ TWINS = {"README.md": "README.pt.md", **{page: page.replace("/en/", "/pt/") for 
 """The English page, and the Portuguese one."""
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 INLINE = re.compile(r"`([^`\n]+)`")
-REMARK = re.compile(r"\s+#.*")
+REMARK = re.compile(r"(^|\s+)#.*")
 PROMPT, PROMPT_COLUMNS = "> ", 30
 """Where the remarks begin beside what is typed at the prompt."""
 

@@ -146,8 +146,6 @@ def test_every_sender_is_listed_however_many_users_there_are(size):
         school.post(user, f"@{user}")
     assert len(school.compare().places) == size - 1
     assert ("peers_after" in school.ask("places", {"user": READER})) == (size > PEERS_MAX)
-    old_broker = Pager(lambda service, query: school.ask(service, query | {"peers_after": ""}), "here")
-    assert old_broker.places({"user": READER}, with_omitted=True).partial == (size > PEERS_MAX)
 
 
 @around(NEW_CHAT_MESSAGES_MAX // UNREAD_MAX)

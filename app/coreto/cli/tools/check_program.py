@@ -13,6 +13,7 @@ import shlex
 import sys
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
 
@@ -21,7 +22,7 @@ import msgspec
 from coreto.cli.printing import CountingLine, columns, fail, say, show_lines
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE
 from coreto.cli.viewing.journal_output import header
-from coreto.journal.file import JournalFile
+from coreto.journal.file import JournalError, JournalFile, read_journal
 from coreto.launcher.config.dialects import join_dialects
 from coreto.output.control_characters import visible, write_lines
 from coreto.output.json_data import as_json
@@ -233,7 +234,9 @@ def _save_journal(report: CheckReport) -> str:
         return ""
     path = Path(f"check-{report.seed}.jsonl")
     try:
-        path.unlink(missing_ok=True)
+        with suppress(JournalError):  # there is no previous one, or the user has given this name to another file
+            if read_journal(path)[0].command == "check":
+                path.unlink()
         file = JournalFile(path, header("check"), say)
     except OSError:
         return ""
