@@ -233,8 +233,8 @@ class Typed(io.StringIO):
     def isatty(self):
         return True
 
-    def __iter__(self):
-        return iter(self.lines.get, "")
+    def readline(self, _limit=-1):
+        return self.lines.get()
 
 
 class Shown(io.StringIO):
@@ -369,5 +369,7 @@ def test_script_is_warned_when_a_command_skips_a_stuck_message(chat, session, mo
         yield from ("oi\n", "/show\n")
         chat.gate.set()
 
-    assert LineMode(session, io.StringIO(), stderr).run(script()) == 0
+    lines = script()
+    source = SimpleNamespace(readline=lambda _limit: next(lines, ""))
+    assert LineMode(session, io.StringIO(), stderr).run(source) == 0
     assert stderr.getvalue() == "An earlier line is not confirmed yet. The next command won't wait for it.\n"
