@@ -121,10 +121,10 @@ settings = {"console": True, "upx": False, "icon": str(WORK / icon) if icon else
 def is_for_exercises(module):
     """Whether a worker may import it: Python's library without its large parts, and little else."""
     package, _dot, rest = module.partition(".")
-    if module in PUBLIC_API_MODULES:
+    if module in WORKER_MODULES:
         return True
     if package == "coreto":
-        return rest.partition(".")[0] in ("", "exercises", "texts") or rest in EXERCISE_EXTRAS
+        return rest.partition(".")[0] in ("", "exercises", "texts")
     if package in ("asyncio", "concurrent"):
         return sys.version_info >= (3, 14)  # there the debugger imports them
     if package in sys.stdlib_module_names:
@@ -132,11 +132,10 @@ def is_for_exercises(module):
     return package in ("msgpack", "msgspec", "typing_extensions")
 
 
-# A solution may import anything that `coreto` exports.
-LIST_MODULES = "from coreto import *; import sys; print(*sys.modules)"
-PUBLIC_API_MODULES = set(subprocess.check_output([sys.executable, "-c", LIST_MODULES], text=True).split())
+# What a worker itself imports, and what a solution may import: anything that `coreto` exports.
+LIST_MODULES = "from coreto import *; import coreto.exercises.workers.worker, sys; print(*sys.modules)"
+WORKER_MODULES = set(subprocess.check_output([sys.executable, "-c", LIST_MODULES], text=True).split())
 # Only an executable's own options can fix its hash seed. A learner's sets need a fixed one, and the servers a secret one.
-EXERCISE_EXTRAS = ("simulator", "simulator.virtual_time")
 scripts = [script for script in analysis.scripts if script[0] != "exercise_entry"]
 worker = EXE(
     PYZ([module for module in analysis.pure if is_for_exercises(module[0])]),
