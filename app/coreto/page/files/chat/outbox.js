@@ -2,8 +2,9 @@
 
 import { randomName } from "../base/link.js";
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
-import { UNCERTAIN } from "../model/facts.js";
 
+// Codes of errors after which a message may be stored. model/facts.js has them too: a phone loads no models.
+const UNCERTAIN = ["unknown", "no_contact", "silence"];
 /** @typedef {import("./types.js").Unsent} Unsent */
 
 const UNSENT_MAX = 100;

@@ -23,7 +23,7 @@ import { entryOfStored } from "./pinned.js";
  * @property {import("./pinned.js").Stored & { code: string }} [message] the lesson's latest one
  */
 
-export const UNCERTAIN = ["unknown", "no_contact", "silence"]; // codes of errors after which a message may be stored
+const UNCERTAIN = ["unknown", "no_contact", "silence"]; // codes of errors after which a message may be stored
 const FINAL = [
   "stored",
   "refused",
