@@ -26,4 +26,4 @@ def test_simulator_detects_a_stream_that_stores_two_messages_at_one_position(mon
 
     original = Cluster.append_stream
     monkeypatch.setattr(Cluster, "append_stream", append)
-    assert violation(0) != ""
+    assert any(map(violation, range(1, 20)))  # it takes a run in which a deposed coordinator appends

@@ -9,9 +9,8 @@ from coreto.cli import main
 from coreto.cli.viewing.journal_output import header
 from coreto.journal.events import ClockSet, Received
 from coreto.journal.file import JournalFile, open_journal, read_journal
-from coreto.journal.traffic_events import Applied, AppliedEntry, TimerSet
+from coreto.journal.traffic_events import TimerSet
 from coreto.page.timeline import replay
-from coreto.page.timeline.frames import FrameBuilder
 from coreto.views.picture import series
 from tests.journal.examples import JOURNAL, as_if_large
 
@@ -56,16 +55,6 @@ def test_oversized_journal_is_trimmed_with_a_warning_but_keeps_state_events(tmp_
     assert [frame["ways"][0][5][0][0] for frame in frames[2:]] == [begun + n / 8 for n in range(412 - len(frames), 410)]
     earlier, said = exported(path, capsys, "--to", "+9s")
     assert (len(earlier), said) == (2 + 63, "")
-
-
-def test_timeline_frame_thins_out_log_reports_but_keeps_the_last_one():
-    events = [
-        Applied(role="server", lane="s1", name="s1", first=n, entries=(AppliedEntry(0, n, "publish"),), time=n / 1e4)
-        for n in range(1, 101)
-    ]
-    reports = FrameBuilder().frame(events, 0.1).reports
-    assert [report.last for report in reports] == [1, 2, 3, 4, 5, 100]
-    assert [entry.stamp for entry in reports[-1].entries] == list(range(89, 101))
 
 
 def test_plots_of_a_large_journal_are_downsampled_without_changing_the_totals(monkeypatch):

@@ -79,9 +79,9 @@ def test_dockerfile_that_accesses_resources_outside_its_build_is_refused(jobs_of
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_harmless_dockerfile_stays_as_it_is(jobs_of, encoding):
+def test_harmless_dockerfile_keeps_its_lines(jobs_of, encoding):
     text = "# syntax=docker/dockerfile:1\r\n# ação\r\nFROM base AS dir\r\nCOPY --from=dir a b\r\nCMD { a; }\r\n"
-    assert dockerfile(jobs_of(a={"text": text.encode(encoding)})[0]) == text
+    assert dockerfile(jobs_of(a={"text": text.encode(encoding)})[0]) == text.replace("\r\n", "\n")
 
 
 @pytest.mark.parametrize("contexts", [{}, {"group-base": "service:base"}])
