@@ -67,7 +67,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--stage", metavar="GROUP:PLAN", help="for tests/support/stages.py")
     parser.addoption("--costs", metavar="FILE", help="append what each test costs to this CSV file")
     parser.addoption("--delays", metavar="SEED", help="delay threads by this seed; see scripts/races")
-    parser.addoption("--regenerate", action="store_true", help="rewrite app/coreto/simulator/scripts")
+    parser.addoption("--regenerate", action="store_true", help="rewrite app/coreto/simulator/scripts/builtin")
 
 
 def pytest_configure(config: pytest.Config) -> None:

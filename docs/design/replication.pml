@@ -1,7 +1,7 @@
 /* A Spin model of Coreto's replication protocol (replication.md, whose rule labels it cites): election, adoption of
  * the best log, commit, membership changes and log repair. It checks safety only: I3, I4 and the epochs of I13.
  *
- * tests/simulator/test_spin_model.py runs it. To explore other bounds, and to print a counterexample:
+ * tests/simulator/cluster/test_spin_model.py runs it. To explore other bounds, and to print a counterexample:
  *
  *     spin -DE=4 -DWITHOUT=C1 -a replication.pml && gcc -O2 -DSAFETY -DNOREDUCE -o pan pan.c && ./pan -n
  *     spin -DE=4 -DWITHOUT=C1 -T -t replication.pml

@@ -19,9 +19,9 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 COPY = ROOT / ".cache" / "compiled"
 """The folder for PYTHONPATH."""
-COMPILED = ("core", "wire", "simulator")
+COMPILED = ("core", "wire", "simulator/cluster", "simulator/random_runs")
 """The compiled packages: those in which a run of the simulator spends its time."""
-SKIPPED = ("__init__", "script", "removed_rules", "chat_model")
+SKIPPED = ("__init__", "removed_rules", "chat_model")
 """Prefixes of modules that no seed uses, or whose class has an interpreted subclass."""
 PLAIN = "_plain"
 """Suffix of the interpreted half of a module."""

@@ -106,7 +106,7 @@ LOADED_WHEN_USED = {
     "coreto.roles.external_servers",
     "coreto.views.why",
     "coreto.views.picture.event_selection",
-    "coreto.prompt.chat.export_formats",
+    "coreto.commands.chat.export_formats",
 }
 
 

@@ -10,8 +10,8 @@ from coreto.cli.output_guard import check_outputs
 from coreto.cli.parser import parse
 from coreto.cli.statuses import CommandError
 from coreto.output.spreadsheet import table_csv
+from coreto.projects.check.reports.autograders import Suite, gradescope_json, junit_xml
 from coreto.texts.html_page import html_start
-from coreto.tools.check.reports.autograders import Suite, gradescope_json, junit_xml
 
 EARLIER_REPORTS = {
     "csv": table_csv([["grupo", "nota"]], excel=True),

@@ -13,9 +13,9 @@ import pytest
 
 from coreto.faults.roles import Kill, Restart
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.launcher.config.addresses import is_free
 from coreto.launcher.data.folder import DataFolder
 from coreto.net.sockets import BIND_SECONDS
+from coreto.net.tcp_ports import is_free
 from tests.support.cluster import LOGGED, Cluster
 from tests.support.ports import accepts, free_base_port
 from tests.support.program import run

@@ -8,6 +8,7 @@ import pytest
 from coreto.cli.launch import roles
 from coreto.cli.launch.role_options import server_port
 from coreto.launcher.config import addresses
+from coreto.net import tcp_ports
 from tests.support.ports import free_base_port
 
 pytestmark = pytest.mark.processes
@@ -16,7 +17,7 @@ HOST = "192.0.2.1"
 
 
 def test_servers_that_start_together_choose_different_ports(monkeypatch):
-    monkeypatch.setattr(addresses, "is_free", lambda host, port: True)  # none of them has bound its port yet
+    monkeypatch.setattr(tcp_ports, "is_free", lambda host, port: True)  # none of them has bound its port yet
     options = Namespace(base_port=free_base_port())
     usual = [str(options.base_port + offset) for offset in addresses.JOINED]
     with ExitStack() as claims:
@@ -27,7 +28,7 @@ def test_servers_that_start_together_choose_different_ports(monkeypatch):
 
 @pytest.mark.parametrize(("taken", "expected"), [((), 5612), ((5612,), 5610)], ids=["free", "taken"])
 def test_restarted_server_keeps_its_port_unless_another_program_has_it(monkeypatch, tmp_path, taken, expected):
-    monkeypatch.setattr(addresses, "is_free", lambda host, port: port not in taken)
+    monkeypatch.setattr(tcp_ports, "is_free", lambda host, port: port not in taken)
     options = Namespace(base_port=5555, bind=None)
     roles._save_port_offset(tmp_path, options, f"tcp://{HOST}:5612")
     assert server_port(options, 2, HOST, last_offset=roles._last_port_offset(tmp_path)) == str(expected)

@@ -29,7 +29,7 @@ DRAWING = ("coreto.views.picture.draw", ("draw_svg", "draw_text", "plot_svg", "p
 TYPES = {
     "scenario": "coreto.teaching.scenarios.model:Scenario",
     "dialect": "coreto.wire.dialect:Dialect",
-    "check.toml": "coreto.tools.check.programs.submission:Submission",
+    "check.toml": "coreto.projects.check.programs.submission:Submission",
 }
 LISTS = ("scenario list", "play --all", "dialects", "guide --lang en", "guide --lang pt")
 """Commands whose rows have names that people type."""
@@ -64,7 +64,7 @@ COUNTERS = ("answers", "faults")
 def declared():
     """Yield the subjects and names that the code declares."""
     from coreto.cli import statuses
-    from coreto.prompt.commands import BY_NAME
+    from coreto.commands.handlers import BY_NAME
 
     yield from flags(build()[0], "coreto")
     yield from (("prompt", f"/{name}") for name in BY_NAME)

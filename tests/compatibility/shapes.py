@@ -16,10 +16,10 @@ from coreto.journal.file import Header
 from coreto.journal.routine_packing import Routine
 from coreto.launcher.data.lab_state import LabState
 from coreto.launcher.offline.backup import Manifest
-from coreto.page.teaching.progress import Progress
+from coreto.projects.check.system.record import Record
 from coreto.store.reference import ReferenceStore
 from coreto.store.server import BootstrapRecord, ServerStore
-from coreto.tools.check.system.record import Record
+from coreto.web.teaching.progress import Progress
 from coreto.wire.log import Batch, Entry
 
 FOLDER = Path(__file__).parent / "files/shapes"

@@ -10,19 +10,19 @@ import msgpack
 import pytest
 
 from coreto.cli import main
-from coreto.tools.check.classes.decisions import read_decisions, read_row_corrections
-from coreto.tools.check.classes.group import GroupResults
-from coreto.tools.check.programs.report import ALL_RULES, CheckReport
-from coreto.tools.check.reports.formats import read_weights, report_data
-from coreto.tools.check.reports.tables import folder_csv
-from coreto.tools.check.rules.catalogue import EVERY_RULE
-from coreto.tools.check.rules.rule import Verdict
-from coreto.tools.check.rules.system.catalogue import SYSTEM_RULES
-from coreto.tools.check.system.record import encode_record, read_record
-from coreto.tools.check.system.report import judge
-from tests.tools.check.broken_clients import BROKEN
-from tests.tools.check.recordings import judged
-from tests.tools.check.system.results import results_by_rule
+from coreto.projects.check.classes.decisions import read_decisions, read_row_corrections
+from coreto.projects.check.classes.group import GroupResults
+from coreto.projects.check.programs.report import ALL_RULES, CheckReport
+from coreto.projects.check.reports.formats import read_weights, report_data
+from coreto.projects.check.reports.tables import folder_csv
+from coreto.projects.check.rules.catalogue import EVERY_RULE
+from coreto.projects.check.rules.rule import Verdict
+from coreto.projects.check.rules.system.catalogue import SYSTEM_RULES
+from coreto.projects.check.system.record import encode_record, read_record
+from coreto.projects.check.system.report import judge
+from tests.projects.check.broken_clients import BROKEN
+from tests.projects.check.recordings import judged
+from tests.projects.check.system.results import results_by_rule
 
 FILES = Path(__file__).parent / "files"
 RECORD = FILES / "system-4b4d2ac1.record"

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from coreto.page.teaching.lesson_fit import card_with_names
-from coreto.page.teaching.own_lessons import read_own
-from coreto.page.teaching.progress import Position, Progress, ProgressFile
 from coreto.teaching.lesson import Card, Fact, Lesson, Term
 from coreto.teaching.lesson_file import plans, read_plan
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
 from coreto.teaching.manual import documents
+from coreto.web.teaching.lesson_fit import card_with_names
+from coreto.web.teaching.own_lessons import read_own
+from coreto.web.teaching.progress import Position, Progress, ProgressFile
 from tests.support.program import run
 
 pytestmark = pytest.mark.processes

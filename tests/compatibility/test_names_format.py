@@ -9,7 +9,7 @@ import socket
 import pytest
 
 from coreto.client import Client, RefusedError
-from coreto.prompt.names.saved_codes import SavedCodes
+from coreto.commands.names.saved_codes import SavedCodes
 from tests.compatibility.released_files import ran, unpacked
 
 CODE = "kfm7-pqa3-zzt9-wec4"

@@ -11,7 +11,7 @@ import pytest
 
 from coreto.cli.parser import parse
 from coreto.client import Client, RefusedError
-from coreto.tools.check.programs.submission import read_submission
+from coreto.projects.check.programs.submission import read_submission
 from tests.compatibility.released_files import FILES, ran, unpacked
 
 pytestmark = pytest.mark.processes

@@ -6,13 +6,13 @@ from coreto.cli.about.version import FORMATS
 from coreto.journal import file as journal
 from coreto.launcher.data import lab_state
 from coreto.launcher.offline import backup
-from coreto.page.teaching import progress
+from coreto.projects.check.classes import class_check, decisions
+from coreto.projects.check.system import record
 from coreto.store import reference, server
 from coreto.store.migrations import newest_format
 from coreto.teaching import lesson
 from coreto.teaching.scenarios import model as scenario
-from coreto.tools.check.classes import class_check, decisions
-from coreto.tools.check.system import record
+from coreto.web.teaching import progress
 from coreto.wire.log import APPLY_VERSION
 from coreto.wire.peer import PEER_VERSION
 from tests.compatibility.shapes import SHAPES, record_of, shape_of

@@ -10,7 +10,7 @@ import pytest
 
 from coreto.client import Client, RefusedError
 from coreto.journal.file import read_journal
-from coreto.tools.check.editions import read_edition
+from coreto.projects.check.editions import read_edition
 from tests.compatibility.released_files import FILES, ran, unpacked
 
 pytestmark = pytest.mark.processes

@@ -16,10 +16,10 @@ from coreto import (
     UnreachableError,
 )
 from coreto.client.chat import NetworkChat
+from coreto.commands.written_files import write_parts
 from coreto.core.client.session import Session
 from coreto.core.settings import Settings
 from coreto.embedded.advice import with_arguments_for_flags
-from coreto.prompt.written_files import write_parts
 from tests.embedded.programs import run_python
 from tests.support.ports import free_base_port
 

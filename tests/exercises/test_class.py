@@ -11,9 +11,9 @@ import pytest
 from coreto.cli import main
 from coreto.cli.teaching import class_table
 from coreto.exercises.our_files import OurFiles
+from coreto.exercises.submissions.files import read_class
+from coreto.exercises.submissions.roster import roster
 from coreto.teaching.manual import documents
-from coreto.tools.check.classes.solution_files import read_class
-from coreto.tools.check.classes.solution_roster import roster
 from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
 from tests.support.exercises import edited, own_version, solution_text, starter_path
 from tests.support.program import run

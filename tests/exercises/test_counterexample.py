@@ -22,7 +22,7 @@ from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition,
 from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.trace import CancelTimer, Report, Send, SetTimer, StepKind, Store
 from coreto.exercises.variables import describe
-from coreto.page.teaching.counterexample_page import counterexample_page
+from coreto.web.teaching.counterexample_page import counterexample_page
 from tests.exercises.mistakes import MISTAKES
 from tests.support.exercises import correct_programs, edited, first_failure, solution_text
 from tests.support.lenses import tab

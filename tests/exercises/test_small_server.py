@@ -13,8 +13,8 @@ from random import Random
 import pytest
 import zmq
 
-from coreto.tools.check.programs.report import CheckJob, Recipe
-from coreto.tools.check.programs.runner import run_enclosed
+from coreto.projects.check.programs.report import CheckJob, Recipe
+from coreto.projects.check.programs.runner import run_enclosed
 from tests.support.exercises import OTHER_DESIGNS, SOLUTIONS, correct_programs, solution_text, starter_path
 from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.ports import accepts, free_base_port, free_port

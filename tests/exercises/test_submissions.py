@@ -11,10 +11,10 @@ from coreto.cli.teaching.autograding import only_submission
 from coreto.exercises.catalogue import EXERCISES
 from coreto.exercises.our_files import OurFiles
 from coreto.exercises.student_code.helper_files import find_helpers
+from coreto.exercises.submissions.files import read_class
+from coreto.exercises.submissions.projects import ProjectRules, helper_paths
+from coreto.exercises.submissions.roster import roster
 from coreto.teaching.manual import documents
-from coreto.tools.check.classes.solution_files import read_class
-from coreto.tools.check.classes.solution_projects import ProjectRules, helper_paths
-from coreto.tools.check.classes.solution_roster import roster
 from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
 from tests.support.exercises import edited, own_version, solution_text, starter_path
 

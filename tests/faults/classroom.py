@@ -13,10 +13,10 @@ from typing import Any
 
 from coreto.cli.launch.role_options import own_routing_id
 from coreto.client import Client, ClientError
-from coreto.simulator import workload
-from coreto.simulator.chat_checks import judge_chat, judge_sources
-from coreto.simulator.chat_model import HIDDEN
-from coreto.simulator.clients import Operation
+from coreto.simulator.cluster import workload
+from coreto.simulator.cluster.chat_model import HIDDEN
+from coreto.simulator.cluster.clients import Operation
+from coreto.simulator.random_runs.chat_checks import judge_chat, judge_sources
 from coreto.texts import Catalogue
 from coreto.wire.log import Entry
 from coreto.wire.services import TEACHER

@@ -3,9 +3,9 @@
 import pytest
 
 from coreto.client.chat import NetworkChat
+from coreto.commands.interpreter.execute import execute
+from coreto.commands.session import ChatSession
 from coreto.faults.links import Delay, Inject
-from coreto.prompt.interpreter.execute import execute
-from coreto.prompt.session import ChatSession
 from tests.support.fault_harness import FaultHarness
 from tests.support.waiting import wait_until
 

@@ -10,10 +10,10 @@ import pytest
 from coreto.client.chat import NetworkChat
 from coreto.client.client import Client
 from coreto.client.errors import ClientError, RefusedError
+from coreto.commands.cluster.health import check_health
+from coreto.commands.session import ChatSession
 from coreto.core.settings import DEFAULTS
 from coreto.faults.roles import Kill, Pause, Restart, Resume
-from coreto.prompt.cluster.health import check_health
-from coreto.prompt.session import ChatSession
 from tests.support.fault_harness import SETTLED_SECONDS, FaultHarness
 from tests.support.plain import PlainClient
 from tests.support.waiting import wait_until

@@ -9,7 +9,7 @@ from babel.messages.pofile import read_po
 
 from coreto.cli.commands import COMMANDS, flags_of
 from coreto.cli.parser import HELP_FLAGS
-from coreto.prompt.commands import BY_NAME, command_named
+from coreto.commands.handlers import BY_NAME, command_named
 from coreto.texts.flag_advice import advised_flags, offering, usable_advice
 from tests.support.advice import CATALOGUE
 

@@ -87,7 +87,9 @@ def rules() -> set[str]:
     """Every rule that the page on replication defines, in bold or in a table, and every numbered failure case."""
     text = text_of(DESIGN / "replication.md")
     stated = re.findall(rf"^(?:- \*\*|\| \[?)({RULE.pattern})", text, re.MULTILINE)
-    cases = {f"S{int(path.name[1:3])}" for path in (ROOT / "app/coreto/simulator/scripts").glob("S[0-9][0-9]-*.txt")}
+    cases = {
+        f"S{int(path.name[1:3])}" for path in (ROOT / "app/coreto/simulator/scripts/builtin").glob("S[0-9][0-9]-*.txt")
+    }
     return {*stated, *cases}
 
 

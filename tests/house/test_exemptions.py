@@ -14,7 +14,7 @@ GENERATORS = (
     "tests/networks/mishaps/*.py",
     "tests/embedded/test_generated_use.py",
     "tests/support/random_learner.py",
-    "tests/page/random-learner.js",
+    "tests/web/random-learner.js",
 )
 EXEMPTION = re.compile(r'Exempt by (\S+\.md): "(.+)"')
 

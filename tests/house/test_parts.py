@@ -12,9 +12,9 @@ pytestmark = pytest.mark.processes
 
 WITHOUT_TOOLS = """
 import sys
-sys.modules.update({"coreto.tools": None})
+sys.modules.update({"coreto.projects": None})
 import coreto.cli.teaching.campaigns, coreto.cli.teaching.scenario, coreto.cli.teaching.simulate
-import coreto.page.hosting.server_process, coreto.page.teaching.votes
+import coreto.web.hosting.server_process, coreto.web.teaching.votes
 from coreto.__main__ import program
 program()
 """

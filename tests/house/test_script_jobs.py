@@ -57,7 +57,7 @@ MEASUREMENTS = (
 """Each of these loads a real cluster for some seconds, and must print a figure."""
 RUN_ELSEWHERE = {
     "build": "tests/packaging/conftest.py",
-    "compile": "tests/simulator/test_compiled.py",
+    "compile": "tests/simulator/random_runs/test_compiled.py",
     "engine": ".ci/run",
     "help": "tests/house/test_scripts.py",
     "imitate": "tests/house/test_imitations.py",

@@ -17,9 +17,10 @@ import pytest
 import zmq
 
 from coreto.net.sockets import bound_socket
-from coreto.tools.check.programs.report import CheckJob, Recipe
-from coreto.tools.check.programs.runner import run_enclosed
+from coreto.projects.check.programs.report import CheckJob, Recipe
+from coreto.projects.check.programs.runner import run_enclosed
 from tests.interop.jvm import JAVA_OPTIONS, JAVAC_OPTIONS
+from tests.projects.check.specimens import WORDS
 from tests.support.cluster import Cluster
 from tests.support.plain import PlainClient
 from tests.support.program import END_SECONDS, environment
@@ -28,7 +29,6 @@ from tests.support.sockets import free_address
 from tests.support.subscriber import PROBE_CHANNEL, Subscriber
 from tests.support.variants import marked
 from tests.support.waiting import wait_until
-from tests.tools.check.specimens import WORDS
 
 pytestmark = pytest.mark.processes
 
@@ -168,7 +168,7 @@ def test_starter_programs_are_short(name):
 
 @pytest.mark.nightly("a whole check for each language; CI checks the starters in Python")
 @pytest.mark.parametrize("part", ["client", "server"])
-@pytest.mark.parametrize("kind", ["node", "go", "c", "java"])  # tests/tools/check has those in Python
+@pytest.mark.parametrize("kind", ["node", "go", "c", "java"])  # tests/projects/check has those in Python
 def test_starter_programs_pass_coreto_check(commands, tmp_path, kind, part):
     run = (*map(str, commands(kind, part)), *WORDS[part])
     report = run_enclosed(CheckJob(part, Recipe(run, str(tmp_path))))

@@ -5,8 +5,9 @@ import socket
 import pytest
 
 from coreto.launcher.config import addresses as ports
-from coreto.launcher.config.addresses import BASE_PORT_STEP, OFFSETS, STEPS_MAX, free_base_port, is_free, next_base_port
+from coreto.launcher.config.addresses import BASE_PORT_STEP, OFFSETS, STEPS_MAX, free_base_port, next_base_port
 from coreto.net.security import PEER_PORT_STEP
+from coreto.net.tcp_ports import is_free
 
 pytestmark = pytest.mark.processes
 

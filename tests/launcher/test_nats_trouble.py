@@ -15,9 +15,9 @@ from coreto.launcher.jetstream.nats import OWN, LogStream, NatsError, check_clie
 from coreto.launcher.jetstream.nats_server import NatsServer, find_program
 from coreto.net.nats_address import read_addresses, without_logins
 from coreto.net.role_commands import Mark, encode_command
-from coreto.roles.nats_client import PatientClient
-from coreto.roles.nats_offline import NoStreamError
-from coreto.roles.nats_problems import ProblemFilter
+from coreto.roles.jetstream.client import PatientClient
+from coreto.roles.jetstream.offline import NoStreamError
+from coreto.roles.jetstream.problems import ProblemFilter
 from coreto.texts import Sentence
 from tests.support.advice import advised, follow
 from tests.support.nats import Nats

@@ -17,11 +17,11 @@ from coreto.launcher.data.key_file import KEY_FILE, KeyFileError, key_exposure_w
 from coreto.launcher.data.own_servers import prepare_servers
 from coreto.launcher.jetstream import nats_server
 from coreto.launcher.offline.backup import back_up
+from coreto.projects.check.programs.limits import process_table
 from coreto.store.database import StoreError
 from coreto.store.files import make_folder, write_whole
 from coreto.store.server import ServerStore
 from coreto.teaching.manual import documents
-from coreto.tools.check.programs.limits import process_table
 from tests.support.running import plan
 
 pytestmark = pytest.mark.processes

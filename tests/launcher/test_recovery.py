@@ -6,7 +6,8 @@ from contextlib import closing
 
 import pytest
 
-from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderError, FolderLock
+from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderError
+from coreto.launcher.data.folder_lock import FolderLock
 from coreto.launcher.offline.backup import FORMAT, back_up, read_manifest, restore
 from coreto.launcher.offline.locked_folder import REFERENCE_LOCK, OfflineFolder
 from coreto.launcher.offline.reset import refuse_too_few

@@ -2,7 +2,8 @@
 
 import pytest
 
-from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderLock
+from coreto.launcher.data.folder import SERVER_LOCK, DataFolder
+from coreto.launcher.data.folder_lock import FolderLock
 from tests.support.ports import free_base_port
 from tests.support.running import cluster_of, plan
 

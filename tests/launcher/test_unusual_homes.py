@@ -8,7 +8,7 @@ import pytest
 from coreto.cli.about.doctor import FAIL, check_folder
 from coreto.launcher.data.folder import DataFolder, FolderError
 from coreto.launcher.monitoring.host_monitor import HostMonitor
-from coreto.prompt.screen.input_history import typed_history
+from coreto.prompt.input_history import typed_history
 from coreto.store.copies import sqlite_uri
 
 

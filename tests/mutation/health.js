@@ -2,9 +2,9 @@
 
 import { deepEqual as same } from "node:assert/strict";
 
-import * as queries from "../../app/coreto/page/files/model/cluster.js";
-import * as summaries from "../../app/coreto/page/files/model/health.js";
-import { keyOfFault } from "../../app/coreto/page/files/model/state.js";
+import * as queries from "../../app/coreto/web/files/model/cluster.js";
+import * as summaries from "../../app/coreto/web/files/model/health.js";
+import { keyOfFault } from "../../app/coreto/web/files/model/state.js";
 
 const model = { ...queries, ...summaries, groups: (state) => summaries.summaryOf(state).sides };
 

@@ -96,7 +96,7 @@ def lines_of(function, module):
 
 def mutate_javascript(subject, folder, jobs):
     module = f"app/coreto/{subject['module']}"
-    copy("app/coreto/page/files", folder / "app/coreto/page/files")
+    copy("app/coreto/web/files", folder / "app/coreto/web/files")
     copy("tests/mutation", folder / "tests/mutation")
     shutil.copy(ROOT / "package.json", folder)
     tools = ROOT / ".cache/stryker"

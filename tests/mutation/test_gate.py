@@ -6,11 +6,11 @@ from types import SimpleNamespace
 import pytest
 from aiohttp import web
 
-from coreto.page.web import request_filter as gate_module
-from coreto.page.web.access_keys import ACCESS_LEVELS, KEY_HEADER, TAB_HEADER, Keys
-from coreto.page.web.connection_limit import is_local
-from coreto.page.web.request_filter import HEADERS, RequestFilter
-from coreto.page.web.routes import RouteCall, StatusError
+from coreto.web.server import request_filter as gate_module
+from coreto.web.server.access_keys import ACCESS_LEVELS, KEY_HEADER, TAB_HEADER, Keys
+from coreto.web.server.connection_limit import is_local
+from coreto.web.server.request_filter import HEADERS, RequestFilter
+from coreto.web.server.routes import RouteCall, StatusError
 
 pytestmark = pytest.mark.processes
 

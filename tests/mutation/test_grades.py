@@ -2,12 +2,12 @@
 
 import pytest
 
-from coreto.tools.check.classes.decisions import Decision
-from coreto.tools.check.classes.grades import Grade, grade_of
-from coreto.tools.check.classes.group import GroupResults, class_status
-from coreto.tools.check.programs.report import CheckReport
-from coreto.tools.check.rules.rule import Verdict
-from coreto.tools.check.system.report import SystemReport
+from coreto.projects.check.classes.decisions import Decision
+from coreto.projects.check.classes.grades import Grade, grade_of
+from coreto.projects.check.classes.group import GroupResults, class_status
+from coreto.projects.check.programs.report import CheckReport
+from coreto.projects.check.rules.rule import Verdict
+from coreto.projects.check.system.report import SystemReport
 
 
 def verdicts(results):

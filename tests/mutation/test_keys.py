@@ -1,6 +1,6 @@
 """The keys and the short code of the web interface."""
 
-from coreto.page.web.access_keys import CODE_CHARACTERS, CODE_LETTERS, KEY_BYTES, Keys
+from coreto.web.server.access_keys import CODE_CHARACTERS, CODE_LETTERS, KEY_BYTES, Keys
 
 
 def test_chat_access_code_is_case_insensitive():

@@ -1,6 +1,6 @@
 """Cases of the compose file that really runs, which its other tests leave open."""
 
-from tests.tools.compose.planning import bind, planned, written
+from tests.projects.compose.planning import bind, planned, written
 
 
 def test_nested_bind_mount_is_added_even_after_read_only_and_named_volume_mounts(tmp_path):

@@ -7,15 +7,15 @@ import pytest
 
 from coreto.client.conversations import PlaceState
 from coreto.client.errors import RefusedError, UnreachableError
+from coreto.commands.chat import own_messages
+from coreto.commands.chat.own_messages import REMEMBERED_MAX, Origin, OwnMessages
+from coreto.commands.chat.read_position_sync import ReadPositionSync
+from coreto.commands.chat.unread_counts import Unread, UnreadCounts, total_label
+from coreto.commands.interpreter.execute import execute
+from coreto.commands.names.protection import log_out_before_switch
+from coreto.commands.session import ChatSession
 from coreto.output.results import ChatMessage
-from coreto.prompt.chat import own_messages
-from coreto.prompt.chat.own_messages import REMEMBERED_MAX, Origin, OwnMessages
-from coreto.prompt.chat.read_position_sync import ReadPositionSync
-from coreto.prompt.chat.unread_counts import Unread, UnreadCounts, total_label
-from coreto.prompt.interpreter.execute import execute
-from coreto.prompt.names.protection import log_out_before_switch
-from coreto.prompt.session import ChatSession
-from tests.prompt.conftest import FakeChat, Message
+from tests.commands.conftest import FakeChat, Message
 
 OI = ChatMessage("geral", "ana", "oi", 0.0)
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.tools.compose.safety_checks import RefusedError, check_settings
+from coreto.projects.compose.safety_checks import RefusedError, check_settings
 
 
 def test_every_forbidden_compose_setting_is_reported_even_if_valid_ones_follow(tmp_path):

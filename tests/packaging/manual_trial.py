@@ -2,8 +2,8 @@
 
 from urllib.request import ProxyHandler, build_opener
 
-from coreto.page.teaching.manual_pages import manual_content
 from coreto.teaching.manual import documents, linked_sources
+from coreto.web.teaching.manual_pages import manual_content
 
 
 def check_manual(address):

@@ -17,8 +17,8 @@ import pytest
 import clean_root
 from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.launcher.program.unpacked import PREFIX
-from coreto.page.web.bundle import bundle
 from coreto.simulator.puzzles.reading import puzzles
+from coreto.web.server.bundle import bundle
 from tests.packaging.conftest import ROOT
 from tests.packaging.exercise_trial import EVERY_EXPORT, try_exercises
 from tests.packaging.manual_trial import check_manual

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coreto.commands.errors import ChatError
 from coreto.output.control_characters import visible, width
 from coreto.output.line_wrapping import CONTINUATION, fit_line, fold_line
 from coreto.output.render import (
@@ -24,7 +25,6 @@ from coreto.output.render import (
 from coreto.output.results import ChatMessage, Column, Done, Fact, Facts, Messages, Rows, Sent
 from coreto.output.styles import NICK_COLORS, nick_style
 from coreto.output.tables import clock_time, screen_reader_lines
-from coreto.prompt.errors import ChatError
 
 NOON = 1_700_000_000.0
 HOSTILE = {

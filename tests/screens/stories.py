@@ -19,7 +19,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import NamedTuple
 
-from coreto.prompt.commands import COMMANDS
+from coreto.commands.handlers import COMMANDS
 from tests.screens.advice import advised_commands, promised_effect
 from tests.screens.claims import claims_in
 from tests.screens.machine import PROMPT, Machine

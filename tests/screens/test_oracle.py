@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from coreto.prompt.cluster import summary
+from coreto.commands.cluster import summary
 from tests.screens.advice import advised_commands, promised_effect
 from tests.screens.claims import claims_in
 from tests.screens.oracle import judge, shared_epochs, statement

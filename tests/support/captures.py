@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import msgpack
 
-from coreto.tools.capture.tap import Tap
+from coreto.projects.tap.tap import Tap
 
 BEGAN = 1_800_000_000.0
 FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10

@@ -12,7 +12,7 @@ from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import ShowPage
 from coreto.launcher.config.addresses import Addresses
 from coreto.net.owner_secret import OwnerSecret
-from coreto.page.hosting.live_page import LivePage
+from coreto.web.hosting.live_page import LivePage
 from tests.support.browser import WAIT_MS
 from tests.support.pages import ShownCluster
 from tests.support.running import plan, running

@@ -3,10 +3,10 @@
 import functools
 from pathlib import Path
 
-from coreto.tools.compose.engine import Engine, EngineError
+from coreto.projects.compose.engine import Engine, EngineError
 from tests.support.tools import missing
 
-PROJECT = Path(__file__).parents[1] / "tools/compose/project"
+PROJECT = Path(__file__).parents[1] / "projects/compose/project"
 """A small system in the manner of the course: broker, proxy, reference, three servers and a bot."""
 
 

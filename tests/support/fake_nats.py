@@ -9,7 +9,9 @@ import pytest
 from nats.aio.client import ServerVersion
 from nats.js.errors import NotFoundError
 
-from coreto.roles import nats_api, nats_offline, nats_stream
+from coreto.roles.jetstream import api as nats_api
+from coreto.roles.jetstream import offline as nats_offline
+from coreto.roles.jetstream import stream as nats_stream
 from tests.support.waiting import STATE_SECONDS
 
 URLS = ("nats://127.0.0.1:1",)

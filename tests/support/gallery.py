@@ -11,12 +11,12 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from coreto.page.web.bundle import bundle
-from coreto.page.web.static_files import text_of
+from coreto.web.server.bundle import bundle
+from coreto.web.server.static_files import text_of
 from tests.support.browser import unreadable_texts
 from tests.support.lenses import tab
 
-RECORDINGS = Path(__file__).parents[1] / "page/gallery"
+RECORDINGS = Path(__file__).parents[1] / "web/gallery"
 NAMES = ("three", "five", "lab", "alone", "class")
 WITH_CARDS = ("alone", "class")
 CARD_WIDTH_MIN = 1280

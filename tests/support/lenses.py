@@ -4,8 +4,8 @@ import re
 from contextlib import contextmanager
 
 from coreto.journal.events import CoordinatorNamed, HostSeen, Received, RoleEnded, Sent
-from coreto.page.hosting.journal_page import write_page
-from coreto.simulator.script import Run, parse
+from coreto.simulator.scripts.script import Run, parse
+from coreto.web.hosting.journal_page import write_page
 from tests.support.browser import WAIT_MS
 from tests.support.journals import BEGUN
 

@@ -15,7 +15,7 @@ from coreto.core.lamport import Lamport
 from coreto.core.server.node import Node
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.journal.events import Event
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from coreto.texts import Catalogue
 from coreto.wire.broker_messages import Answers, BackendMessage, Work, WorkItem
 from coreto.wire.envelope import read, read_reply, write_request

@@ -8,7 +8,7 @@ from pathlib import Path
 import nats
 
 from coreto.launcher.jetstream.nats_server import find_program
-from coreto.roles import nats_api
+from coreto.roles.jetstream import api as nats_api
 from tests.support.ports import accepts, free_port
 from tests.support.waiting import wait_until
 

@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 
 from coreto.launcher.jetstream.nats import FIRST_STREAM_TIMEOUT
 from coreto.launcher.jetstream.nats_server import find_program
-from coreto.roles import nats_api
+from coreto.roles.jetstream import api as nats_api
 from tests.support.nats import RECOVERY_SECONDS
 from tests.support.ports import accepts, free_port
 from tests.support.waiting import wait_until

@@ -2,9 +2,9 @@
 
 import time
 
+from coreto.commands.cluster.state import view_of
 from coreto.core.health.assess import assess
 from coreto.core.health.observations import Observation, Observations, read_status
-from coreto.prompt.cluster.state import view_of
 
 VOTERS = ("s1", "s2", "s3")
 

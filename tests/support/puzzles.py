@@ -2,7 +2,7 @@
 
 from contextlib import contextmanager
 
-from coreto.page.hosting.journal_page import serve_recording
+from coreto.web.hosting.journal_page import serve_recording
 from tests.support.lenses import scripted
 
 

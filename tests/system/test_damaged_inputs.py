@@ -20,10 +20,10 @@ from coreto.net.sockets import end_context, make_context
 from coreto.wire.name_codes import new_code
 from coreto.wire.publication import Publication, publication_maps
 from coreto.wire.replies import skipped_part
+from tests.projects.check import classes
 from tests.support.damage import ONLY_IN_JSON, ONLY_IN_MESSAGEPACK, SEARCHES, damaged, search
 from tests.support.machines import Server
 from tests.support.student_system import StudentSystem
-from tests.tools.check import classes
 
 pytestmark = [pytest.mark.processes, SEARCHES]
 

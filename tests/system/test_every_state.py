@@ -11,16 +11,16 @@ from prompt_toolkit.input import create_pipe_input
 
 from coreto.cli.launch.role_options import secret_file
 from coreto.cli.operate.find_cluster import teacher_chat
+from coreto.commands.errors import FAILURES
+from coreto.commands.handlers import COMMANDS
+from coreto.commands.interpreter.execute import execute
+from coreto.commands.interpreter.execution_lanes import Lanes
+from coreto.commands.interpreter.parse import lane_of
+from coreto.commands.session import ChatSession
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.key_file import own_secret
 from coreto.output.render import render
-from coreto.prompt.commands import COMMANDS
-from coreto.prompt.errors import FAILURES
-from coreto.prompt.interpreter.execute import execute
-from coreto.prompt.interpreter.execution_lanes import Lanes
-from coreto.prompt.interpreter.parse import lane_of
-from coreto.prompt.session import ChatSession
-from tests.prompt.fake_screen import Person, Screen, wait_for
+from tests.commands.fake_screen import Person, Screen, wait_for
 from tests.support.running import plan, running
 from tests.support.variants import marked
 from tests.support.waiting import wait_until

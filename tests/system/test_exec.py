@@ -6,7 +6,7 @@ import re
 import pytest
 
 from coreto.cli import main
-from coreto.prompt.interpreter.execute import execute_alone
+from coreto.commands.interpreter.execute import execute_alone
 from tests.support.program import Finished, run
 from tests.support.waiting import wait_until
 

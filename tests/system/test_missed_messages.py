@@ -7,12 +7,12 @@ import pytest
 
 from coreto import Client
 from coreto.client.chat import NetworkChat
+from coreto.commands.chat.saved_users import FileMemory
+from coreto.commands.interpreter.execute import execute
+from coreto.commands.session import ChatSession
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.output.render import render
-from coreto.page.web.prompt_route import TabPrompts
-from coreto.prompt.chat.saved_users import FileMemory
-from coreto.prompt.interpreter.execute import execute
-from coreto.prompt.session import ChatSession
+from coreto.web.server.prompt_route import TabPrompts
 from tests.support.waiting import wait_until
 
 MISSED = "While you were away: geral 4 (mentions: 1), @bia 1. Recently active: bia."

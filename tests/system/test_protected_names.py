@@ -14,18 +14,18 @@ from urllib.parse import urlencode, urlsplit
 import pytest
 from msgspec.structs import replace
 
-from coreto import Client, page
+from coreto import Client, web
 from coreto.client import RefusedError, inbox
 from coreto.client.chat import NetworkChat
+from coreto.commands.handlers import BY_NAME
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import Applied
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import ShowPage
 from coreto.launcher.jetstream.nats import OWN
-from coreto.page.chat.routes import ChatRoutes
-from coreto.page.timeline.diagrams import KINDS
-from coreto.page.web.routes import ServerPart
-from coreto.prompt.commands import BY_NAME
+from coreto.web.chat.routes import ChatRoutes
+from coreto.web.server.routes import ServerPart
+from coreto.web.timeline.diagrams import KINDS
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.name_codes import hash_of, new_code
 from coreto.wire.request_readers import READERS
@@ -74,7 +74,7 @@ EVERY_FIELD |= {"channel": "geral", "change": "topic", "action": "code", "whom":
 
 def page_routes():
     """Return the routes of every part that exists, without starting any."""
-    for module in pkgutil.walk_packages(page.__path__, "coreto.page."):
+    for module in pkgutil.walk_packages(web.__path__, "coreto.web."):
         importlib.import_module(module.name)
     idle = MagicMock()
     idle._route = ChatRoutes._route.__get__(idle)

@@ -18,9 +18,9 @@ from coreto.core.settings import DEFAULTS
 from coreto.faults.links import Heal, Inject, Partition
 from coreto.faults.roles import Kill, Restart, Skew
 from coreto.journal.entry_lookup import events_about_entries
-from coreto.page.chat.message_path import message_path
 from coreto.views.monitor import SENTENCES, describe_violation
 from coreto.views.why import why_order
+from coreto.web.chat.message_path import message_path
 from coreto.wire.log import Command, Epoch
 from tests.support.waiting import wait_until
 from tests.teaching.conftest import Watched, watched

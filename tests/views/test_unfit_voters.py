@@ -6,18 +6,18 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from coreto.commands.cluster.health import health_of
+from coreto.commands.cluster.notices import Notices
+from coreto.commands.cluster.state import view_of
+from coreto.commands.cluster.tables import status_facts
 from coreto.core.health.assess import assess
 from coreto.journal.events import FitnessChanged, PreVoteEnded, RoleEnded
 from coreto.journal.file import read_journal
 from coreto.output.results import Facts
 from coreto.output.tables import fact_lines
-from coreto.page.timeline.measurement import measurement_of
-from coreto.prompt.cluster.health import health_of
-from coreto.prompt.cluster.notices import Notices
-from coreto.prompt.cluster.state import view_of
-from coreto.prompt.cluster.tables import status_facts
 from coreto.views.why import standing_unfit_reports
 from coreto.views.why_briefly import election_briefly, steps_briefly
+from coreto.web.timeline.measurement import measurement_of
 from tests.support.explanations import why_coordinator
 from tests.support.observations import observed
 

@@ -9,15 +9,15 @@ from typing import Any
 from coreto.client.chat import NetworkChat
 from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, RefusedError
+from coreto.commands.errors import NotLoggedInError
+from coreto.commands.interpreter.execute import execute_alone
+from coreto.commands.session import ChatSession
 from coreto.embedded.advice import with_arguments_for_flags
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.cluster import Cluster
 from coreto.net.cancellation import CancelToken, run_cancellable
 from coreto.net.owner_secret import OwnerSecret
 from coreto.output.json_data import data_of
-from coreto.prompt.errors import NotLoggedInError
-from coreto.prompt.interpreter.execute import execute_alone
-from coreto.prompt.session import ChatSession
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import bare
 

@@ -69,7 +69,7 @@ __all__ = ["Cluster", "ClusterOutputs", "StartError"]
 
 
 class ClusterPage(Protocol):
-    """The web interface. This is a protocol because the `page` package is in a higher layer."""
+    """The web interface. This is a protocol because the `web` package is in a higher layer."""
 
     address: str
     """The owner's URL, including the access key; empty until the web server has started."""

@@ -1,9 +1,6 @@
-"""The REPL for chatting and controlling the cluster.
+"""The REPL's terminal: reads lines, passes them to `commands`, and prints the results.
 
-A typed line goes from `screen` to `interpreter`, which parses it and calls its function in `commands`. That function
-uses the `ChatSession`, and returns a result (`output.results`), which `screen` prints. `run.py` is the entry point.
-
-A *banner* is a question or name code shown above the input line until the next line is entered.
+`run` is the entry point. It chooses the interactive `terminal`, or `line_mode` for scripts, pipes and `--plain`.
 """
 
 RESTART_CLUSTER = -1

@@ -45,7 +45,7 @@ from coreto.net.contacts import Contact
 from coreto.net.role_commands import Follow
 from coreto.net.sockets import Socket
 from coreto.recording.traffic import ServerTraffic
-from coreto.roles.nats_problems import ProblemReport
+from coreto.roles.jetstream.problems import ProblemReport
 from coreto.roles.server_client_port import ServerClients
 from coreto.roles.server_ports import RoutedRequest
 from coreto.roles.server_sockets import ServerSockets
@@ -57,7 +57,7 @@ from coreto.wire.names import printable
 from coreto.wire.peer import AnyPeerMessage, Leave, PeerMessage, write_peer
 
 if TYPE_CHECKING:
-    from coreto.roles.nats_stream import StreamLink
+    from coreto.roles.jetstream.stream import StreamLink
 
 FILES_SECONDS = 0.15
 """Minimum seconds between two checks that the files of a server are still in place."""

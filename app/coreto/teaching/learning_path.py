@@ -11,7 +11,7 @@ from typing import Literal, NamedTuple
 
 from coreto.exercises.catalogue import EXERCISES
 from coreto.simulator.puzzles.reading import puzzles
-from coreto.simulator.script_player import read_lessons
+from coreto.simulator.scripts.player import read_lessons
 from coreto.teaching.lesson_file import lessons
 from coreto.teaching.manual import documents
 from coreto.teaching.scenarios.reading import built_in

@@ -53,8 +53,8 @@ FACT_VALUES = {
     "author": r"\S{1,32}",
     **dict.fromkeys(COUNTS, rf"(?:{PROGRAM}) [0-9]{{1,2}}"),
 }
-"""The kinds of facts, and the pattern of what follows each. `page/files/model/facts.js` judges those about the
-cluster, and `page/files/sockets/sandbox.js` the counts of an experiment."""
+"""The kinds of facts, and the pattern of what follows each. `web/files/model/facts.js` judges those about the
+cluster, and `web/files/sockets/sandbox.js` the counts of an experiment."""
 FACT_FORMATS = {
     **dict.fromkeys(("untouched", "down", "missing", "killed", "believers", "alive", "vector"), 3),
     **dict.fromkeys(("author", "cut", "apart", *COUNTS), 4),

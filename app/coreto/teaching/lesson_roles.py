@@ -1,7 +1,7 @@
 """The roles that lesson cards refer to, such as `{coordinator}`, and the server names that replace them.
 
 Here a *role* is a placeholder for server names, so that one lesson fits any cluster. The web interface chooses the
-servers for each role when it shows a card (`page/files/model/cast.js`).
+servers for each role when it shows a card (`web/files/model/cast.js`).
 """
 
 from __future__ import annotations

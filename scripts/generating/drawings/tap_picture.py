@@ -4,7 +4,7 @@ import tempfile
 from pathlib import Path
 
 from coreto.journal.event import Event
-from coreto.tools.capture.tap import Tap
+from coreto.projects.tap.tap import Tap
 from tests.support.browser import chromium
 from tests.support.captures import BROKER, CLIENTS, PROXY, REFERENCE, SERVERS, System, pcap
 from tests.support.lenses import exported, tab

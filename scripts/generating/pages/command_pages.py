@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from coreto.prompt.commands import COMMANDS, PLAIN_TEXT
-from coreto.prompt.interpreter.command_definition import GROUPS, PromptCommand
+from coreto.commands.handlers import COMMANDS, PLAIN_TEXT
+from coreto.commands.interpreter.command_definition import GROUPS, PromptCommand
 from coreto.texts import N_, _, activate
 
 FOLDER = Path(__file__).parents[3] / "docs"
@@ -52,7 +52,7 @@ SHAPES = {
     "Sent": "`done`, `message`",
     "Leave": "`leave`",
 }
-"""The keys of each kind of result, as coreto/prompt/data.py writes them."""
+"""The keys of each kind of result, as coreto/commands/data.py writes them."""
 
 
 def page(language: str) -> str:

@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
+from coreto.projects.check.editions import BUILT_IN, read_edition
+from coreto.projects.check.reports.listing import FAMILIES, describe
+from coreto.projects.check.rules.catalogue import EVERY_RULE
 from coreto.texts import LANGUAGES, _, speaking
-from coreto.tools.check.editions import BUILT_IN, read_edition
-from coreto.tools.check.reports.listing import FAMILIES, describe
-from coreto.tools.check.rules.catalogue import EVERY_RULE
 
 PAGES = {language: Path(__file__).parents[3] / f"docs/{language}/check-rules.md" for language in LANGUAGES}
 HEADS = {

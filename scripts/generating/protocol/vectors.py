@@ -24,7 +24,7 @@ from coreto.core.reference.registry import Registry
 from coreto.core.server.node import Node
 from coreto.core.settings import DEFAULTS
 from coreto.launcher.config.dialects import find_dialect
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from coreto.texts import Catalogue
 from coreto.wire.codec import decode, encode
 from coreto.wire.dialect import Format, Frames, Publications, read_dialect, write_announcement_in, write_in

@@ -7,8 +7,8 @@ import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { unzipSync } from "node:zlib";
 
-import { Link } from "../../../app/coreto/page/files/base/link.js";
-import { Talk } from "../../../app/coreto/page/files/chat/talk.js";
+import { Link } from "../../../app/coreto/web/files/base/link.js";
+import { Talk } from "../../../app/coreto/web/files/chat/talk.js";
 
 const CONNECTIONS_PER_BROWSER = 6;
 const WRITE_PAUSE_MS = 10_000; // on average

@@ -23,10 +23,10 @@ from msgspec.structs import replace
 
 from coreto.journal.file import read_journal
 from coreto.net.sockets import make_context
-from coreto.page.hosting.journal_page import write_page
-from coreto.page.timeline.frames import frames_of_journal
-from coreto.page.web.bundle import BUNDLED_FILES, bundle
-from coreto.page.web.static_files import loaded_by, text_of
+from coreto.web.hosting.journal_page import write_page
+from coreto.web.server.bundle import BUNDLED_FILES, bundle
+from coreto.web.server.static_files import loaded_by, text_of
+from coreto.web.timeline.frames import frames_of_journal
 from scripts.measuring.flood import Flood, prepare, rate
 from scripts.measuring.interface.audience import crowd
 from scripts.measuring.steps import cpu_seconds

@@ -13,8 +13,8 @@ from itertools import chain, cycle
 from statistics import median, quantiles
 
 from coreto.core.effects import Route
-from coreto.simulator.fault_profile import Profile
-from coreto.simulator.random_cluster import SeededCluster
+from coreto.simulator.cluster.fault_profile import Profile
+from coreto.simulator.random_runs.random_cluster import SeededCluster
 from coreto.wire.envelope import write_request
 from coreto.wire.peer import PeerMessage
 

@@ -19,7 +19,7 @@ from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.jetstream.nats import OWN
 from coreto.net.sockets import Context, make_context
-from coreto.roles.nats_api import connect
+from coreto.roles.jetstream.api import connect
 from scripts.measuring.flood import Flood, prepare
 from scripts.measuring.peers.compare import CASES, both, compare, pairs_of
 from scripts.measuring.peers.systems import DIRECT, JETSTREAM, OURS

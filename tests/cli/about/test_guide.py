@@ -5,8 +5,8 @@ import re
 
 import pytest
 
+from coreto.commands.interpreter.parse import parse
 from coreto.output.markdown import COLUMNS_MAX, markdown_lines
-from coreto.prompt.interpreter.parse import parse
 from coreto.teaching import manual
 from coreto.teaching.manual import chapters, documents, questions
 from coreto.wire.names import comparable

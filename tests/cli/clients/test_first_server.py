@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from coreto.launcher.config.addresses import BASE_PORT, FOREIGN_BACKEND
+from tests.projects.check.students import require_enclosure
 from tests.support.advice import advised
 from tests.support.program import END_SECONDS, environment
-from tests.tools.check.students import require_enclosure
 
 pytestmark = pytest.mark.namespaces  # the page uses the default ports
 

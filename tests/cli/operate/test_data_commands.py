@@ -12,7 +12,8 @@ from coreto.cli.operate.backup_and_recovery import run_data
 from coreto.cli.operate.erase import run_erase
 from coreto.cli.parser import parse
 from coreto.core.effects import Persist, TableWrite
-from coreto.launcher.data.folder import DataFolder, FolderError, FolderLock
+from coreto.launcher.data.folder import DataFolder, FolderError
+from coreto.launcher.data.folder_lock import FolderLock
 from coreto.launcher.offline.locked_folder import REFERENCE_LOCK
 from coreto.store.copies import summarize_file
 from coreto.store.reference import ReferenceStore

@@ -6,7 +6,7 @@ import pytest
 
 from coreto.cli.parser import parse
 from coreto.cli.teaching.simulate import run_simulate
-from coreto.simulator.run import SeedReport
+from coreto.simulator.random_runs.run import SeedReport
 from coreto.texts import activate
 from tests.cli.fake_terminal import Terminal
 from tests.support.exercises import solution_text

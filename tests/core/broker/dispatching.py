@@ -126,7 +126,7 @@ class Broker:
             case Probe(link):
                 self.probes.append(link.decode())
             case SendServer(_, Overdue()):
-                pass  # its effect is tested in simulator/test_best_coordinator.py
+                pass  # its effect is tested in simulator/cluster/test_best_coordinator.py
             case Report():
                 self.reports.append(effect)
             case _:

@@ -9,7 +9,7 @@ from coreto.core.chat.chat import Chat
 from coreto.core.chat.outcome import Outcome
 from coreto.core.chat.tables import Tables
 from coreto.core.effects import Persist, TableWrite
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from coreto.wire.log import Command, Config, Noop, RequestKey
 from tests.support.machines import config_of, entry
 

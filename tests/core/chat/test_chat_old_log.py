@@ -5,7 +5,7 @@ from itertools import count
 
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.tables import Tables
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from coreto.wire.log import OldCommand, RequestKey
 from tests.support.machines import config_of, entry
 

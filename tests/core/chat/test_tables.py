@@ -10,7 +10,7 @@ from hypothesis.stateful import RuleBasedStateMachine, precondition, rule, run_s
 from coreto.core.chat.checksums import TableCursor
 from coreto.core.chat.tables import CACHED, CACHED_ROWS_MAX, GROWING, RESIDENT, TABLES, Tables
 from coreto.core.effects import Persist, TableWrite
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from tests.support.machines import config_of
 from tests.support.variants import marked
 

@@ -10,7 +10,7 @@ from coreto.core.consensus.repair import RETRY_INTERVAL, Repair
 from coreto.core.effects import AskReference, Connect, Persist, Report, SendPeer
 from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from coreto.texts import Catalogue
 from coreto.wire.log import Batch, Entry, Epoch, make_batch
 from coreto.wire.peer import PeerMessage, RepairReply, RepairRequest

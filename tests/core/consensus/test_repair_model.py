@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.settings import DEFAULTS
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from coreto.wire.log import Batch
 from coreto.wire.peer import RepairReply
 from tests.core.consensus.repairing import VOTERS, Patient, damaged, divided, give, rows

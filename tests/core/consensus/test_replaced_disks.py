@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.launcher.monitoring.server_messages import FIRST_REMINDER_SECONDS, ServerMessages
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from coreto.wire.log import POSITION_ZERO, Config, Voter, make_batch
 from coreto.wire.peer import Append, Join
 from tests.support.machines import CLUSTER, Server, config_of, entry, epoch, from_peer, request

@@ -5,7 +5,7 @@ import pytest
 from coreto.core.consensus.log import ReplicatedLog, TruncationError
 from coreto.core.effects import Persist
 from coreto.core.settings import DEFAULTS
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from coreto.wire.log import Command, Config, Noop, RequestKey, make_batch
 from tests.support.machines import config_of, entry, epoch, position
 

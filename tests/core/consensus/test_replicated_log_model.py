@@ -6,7 +6,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.effects import Persist
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from coreto.wire.log import Noop, make_batch
 from tests.support.machines import config_of, entry, epoch
 

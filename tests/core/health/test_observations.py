@@ -3,10 +3,10 @@
 import msgspec
 import pytest
 
+from coreto.commands.cluster.state import view_of
 from coreto.core.health.assess import assess
 from coreto.core.health.observations import Copy, Processes, ServerStatus, read_status
 from coreto.faults.active import FaultsInForce
-from coreto.prompt.cluster.state import view_of
 from tests.support.observations import VOTERS, observed
 
 KEYS = ("name", "role", "epoch", "last", "voters", "learners", "quorum", "no_quorum", "copies", "moderation")

@@ -3,12 +3,12 @@
 import pytest
 from msgspec.structs import replace
 
+from coreto.commands.cluster.health import health_of, verdict_of
+from coreto.commands.cluster.state import view_of
 from coreto.core.health.assess import assess
 from coreto.core.health.links import Links
 from coreto.core.health.observations import Processes
 from coreto.journal.events import DiskRoom, Halted
-from coreto.prompt.cluster.health import health_of, verdict_of
-from coreto.prompt.cluster.state import view_of
 from tests.support.observations import VOTERS, observed
 
 FIVE = ("s1", "s2", "s3", "s4", "s5")

@@ -16,7 +16,7 @@ from coreto.core.lamport import Lamport
 from coreto.core.server.disk_writer import FORCED_FLUSH_FACTOR, DiskWriter
 from coreto.core.server.snapshot_receiver import SnapshotReceiver
 from coreto.core.settings import DEFAULTS
-from coreto.simulator.disk import Disk
+from coreto.simulator.cluster.disk import Disk
 from coreto.texts import Catalogue
 from coreto.wire.log import EPOCH_ZERO, Noop
 from coreto.wire.peer import AppendAccepted

@@ -5,10 +5,10 @@ import typing
 
 import pytest
 
+from coreto.commands.handlers import COMMANDS
 from coreto.faults.links import LINK_FAULTS
 from coreto.faults.roles import ROLE_FAULTS
 from coreto.launcher.config.role_config import RoleConfig
-from coreto.prompt.commands import COMMANDS
 from tests.faults.effects.observed_cluster import COORDINATOR, FOLLOWER, JOINED, SERVERS, observed_cluster
 from tests.faults.effects.table import LINKS, ROLES, TABLE, TARGETS
 from tests.support.tools import needs

@@ -14,8 +14,9 @@ from coreto.client.errors import ClientError
 from coreto.core.settings import Settings
 from coreto.journal.events import Halted, StreamTrouble
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.roles import nats_api, nats_client
-from coreto.roles.nats_stream import StreamLink
+from coreto.roles.jetstream import api as nats_api
+from coreto.roles.jetstream import client as nats_client
+from coreto.roles.jetstream.stream import StreamLink
 from tests.support.nats import RECOVERY_SECONDS, Nats, wait_replicated
 from tests.support.nats_network import NODES, Link, NatsNetwork
 from tests.support.plain import PlainClient

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from coreto.journal.events import LogChanged, MembersChanged, RoleEnded
 from coreto.launcher.config.cluster_roles import role_configs
 from coreto.launcher.lab.resting_servers import POLL_SECONDS, RestingServers, agreed_voters, resting_among
-from coreto.page.timeline.server_states import ServerStates
+from coreto.web.timeline.server_states import ServerStates
 from tests.support.descriptions import OPEN, SERVERS
 
 STATUS = {"voters": ["s1", "s2", "lab-02"], "last": 9, "commit": 9, "coordinator": "s1"}

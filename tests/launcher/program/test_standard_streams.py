@@ -9,7 +9,7 @@ import pytest
 from coreto.faults.roles import Kill
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.program.standard_streams import OutputQueue
-from coreto.prompt.screen.captured_output import KEPT_MAX, CapturedOutput
+from coreto.prompt.captured_output import KEPT_MAX, CapturedOutput
 from tests.support.plain import PlainClient
 from tests.support.ports import free_base_port
 from tests.support.waiting import wait_until

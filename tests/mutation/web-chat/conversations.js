@@ -2,7 +2,7 @@
 
 import { same, test } from "./browser.js";
 
-import { Conversations } from "../../../app/coreto/page/files/chat/conversations.js";
+import { Conversations } from "../../../app/coreto/web/files/chat/conversations.js";
 
 const listed = (place, read = 0, unread = 0, more = {}) => ({
   place,

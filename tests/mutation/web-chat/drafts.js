@@ -2,7 +2,7 @@
 
 import { everythingStored, same, test } from "./browser.js";
 
-import { Drafts, FOR_CONCEALED } from "../../../app/coreto/page/files/chat/drafts.js";
+import { Drafts, FOR_CONCEALED } from "../../../app/coreto/web/files/chat/drafts.js";
 
 await test("drafts are kept, joined in order, and cleared", () => {
   const drafts = new Drafts();

@@ -2,7 +2,7 @@
 
 import { same, test } from "./browser.js";
 
-import { Hidden } from "../../../app/coreto/page/files/chat/hidden.js";
+import { Hidden } from "../../../app/coreto/web/files/chat/hidden.js";
 
 await test("one message, or a user's up to the decision", () => {
   const hidden = new Hidden({ messages: [3], users: { caio: 7 } });

@@ -2,7 +2,7 @@
 
 import { browser, same, settle, test } from "./browser.js";
 
-import { InputQueue } from "../../../app/coreto/page/files/chat/input-queue.js";
+import { InputQueue } from "../../../app/coreto/web/files/chat/input-queue.js";
 
 function newQueue() {
   const queue = new InputQueue();

@@ -3,8 +3,8 @@
 import { browser, everythingStored, range, same, settle, test } from "./browser.js";
 import { NO_CONTACT, OUTAGE, openTab } from "./server.js";
 
-import { keepCode } from "../../../app/coreto/page/files/chat/codes.js";
-import { runLine } from "../../../app/coreto/page/files/chat/commands.js";
+import { keepCode } from "../../../app/coreto/web/files/chat/codes.js";
+import { runLine } from "../../../app/coreto/web/files/chat/commands.js";
 
 const HERE = ["Send it to # geral"];
 

@@ -3,8 +3,8 @@
 import { browser, everythingStored, same, settle, test } from "./browser.js";
 import { OUTAGE, openTab } from "./server.js";
 
-import { codeOf, keepCode, unconfirmed } from "../../../app/coreto/page/files/chat/codes.js";
-import { logOut, switchUser } from "../../../app/coreto/page/files/chat/logout.js";
+import { codeOf, keepCode, unconfirmed } from "../../../app/coreto/web/files/chat/codes.js";
+import { logOut, switchUser } from "../../../app/coreto/web/files/chat/logout.js";
 
 const hasSecrets = () => /secret/.test(everythingStored());
 

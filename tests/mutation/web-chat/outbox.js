@@ -2,7 +2,7 @@
 
 import { range, same, settle, test } from "./browser.js";
 
-import { Outbox } from "../../../app/coreto/page/files/chat/outbox.js";
+import { Outbox } from "../../../app/coreto/web/files/chat/outbox.js";
 
 const written = (text) => ({ user: "ana", place: "geral", text, after: 0 });
 const states = (outbox) => outbox.all.map(({ text, state }) => `${text} ${state}`);

@@ -2,8 +2,8 @@
 
 import { settle } from "./browser.js";
 
-import { submitInput } from "../../../app/coreto/page/files/chat/input.js";
-import { Talk } from "../../../app/coreto/page/files/chat/talk.js";
+import { submitInput } from "../../../app/coreto/web/files/chat/input.js";
+import { Talk } from "../../../app/coreto/web/files/chat/talk.js";
 
 export const OUTAGE = { error: "Outage.", code: "outage" };
 export const NO_CONTACT = { error: "Failed to fetch", code: "no_contact" };

@@ -2,7 +2,7 @@
 
 import { range, same, test } from "./browser.js";
 
-import { SCANNED_MAX, STRETCH_MAX, Stretch, cursorOf } from "../../../app/coreto/page/files/chat/stretch.js";
+import { SCANNED_MAX, STRETCH_MAX, Stretch, cursorOf } from "../../../app/coreto/web/files/chat/stretch.js";
 
 const message = (seq, more = {}) => ({ place: "geral", seq, index: 10 * seq, user: "bia", ...more });
 const page = (first, last, more = first > 1) => ({ messages: range(first, last).map((seq) => message(seq)), more });

@@ -3,7 +3,7 @@
 import { browser, everythingStored, range, same, settle, test } from "./browser.js";
 import { OUTAGE, openTab } from "./server.js";
 
-import { remember } from "../../../app/coreto/page/files/base/preferences.js";
+import { remember } from "../../../app/coreto/web/files/base/preferences.js";
 
 const texts = (talk) => talk.stretch.messages.map(({ text }) => text);
 const states = (talk) => talk.unsent.map(({ text, state }) => `${text} ${state}`);

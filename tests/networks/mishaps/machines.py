@@ -19,8 +19,8 @@ from pathlib import Path
 import zmq
 
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.launcher.config.addresses import is_free
 from coreto.launcher.data.folder import DataFolder
+from coreto.net.tcp_ports import is_free
 from tests.networks.mishaps.processes import start_process
 from tests.screens.truth import ask_all
 from tests.screens.viewers import NodeViewer

@@ -10,7 +10,7 @@ Before that, a named coordinator and a claim of the whole log must have been tru
 import sys
 from collections import Counter
 
-from coreto.prompt.cluster.health import verdict
+from coreto.commands.cluster.health import verdict
 from coreto.texts import speaking
 from tests.simulator.screens.prompt import Prompt
 from tests.simulator.screens.world import ROLES, SAMPLE_SECONDS, World

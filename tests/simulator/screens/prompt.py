@@ -3,11 +3,11 @@
 from functools import partial
 
 from coreto.client.cluster_checker import PING_LEVEL
+from coreto.commands.cluster.health import health_of
+from coreto.commands.cluster.state import view_of
 from coreto.core.health.assess import assess
 from coreto.core.health.check import BROKER, REFERENCE, ClusterCheck, Memory
 from coreto.core.health.observations import Processes
-from coreto.prompt.cluster.health import health_of
-from coreto.prompt.cluster.state import view_of
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.server_list import SERVER_LIST_KEY
 

@@ -2,9 +2,9 @@
 
 from typing import NamedTuple
 
-from coreto.simulator.clients import PlainClient
-from coreto.simulator.fault_profile import Profile
-from coreto.simulator.random_cluster import SeededCluster
+from coreto.simulator.cluster.clients import PlainClient
+from coreto.simulator.cluster.fault_profile import Profile
+from coreto.simulator.random_runs.random_cluster import SeededCluster
 
 ROLES = ("broker", "reference", "proxy")
 SAMPLE_SECONDS = 0.05

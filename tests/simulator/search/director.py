@@ -8,7 +8,7 @@ need no timeout, so a run has many half-finished epochs.
 import random
 
 from coreto.core.consensus.replica import Role
-from coreto.simulator.script_stage import Selector
+from coreto.simulator.scripts.stage import Selector
 from tests.simulator.search.trial import RECOVER, Trial
 
 SCENE_EVENTS_MAX = 150

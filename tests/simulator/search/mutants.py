@@ -8,7 +8,7 @@ from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.consensus.promises import Promiser
 from coreto.core.consensus.repair import Repair
 from coreto.core.consensus.replica import Replica, Role
-from coreto.simulator.removed_rules import RULES, instead
+from coreto.simulator.cluster.removed_rules import RULES, instead
 
 # Figure 8 alone. The mutant "C1" also lets a server coordinate before its noop is committed.
 RULES["figure 8 alone"] = RULES["C1"][:1]

@@ -6,7 +6,7 @@ import sys
 import time
 from contextlib import nullcontext
 
-from coreto.simulator.removed_rules import RULES, without
+from coreto.simulator.cluster.removed_rules import RULES, without
 from tests.simulator.search.director import run_seed
 from tests.simulator.search.mutants import FIRST_SEEDS
 from tests.simulator.search.trial import shrink

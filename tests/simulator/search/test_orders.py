@@ -2,8 +2,8 @@
 
 import pytest
 
-from coreto.simulator.removed_rules import without
-from coreto.simulator.script_player import Game, read_script
+from coreto.simulator.cluster.removed_rules import without
+from coreto.simulator.scripts.player import Game, read_script
 from tests.simulator.search.director import run_seed
 from tests.simulator.search.mutants import FIRST_SEEDS
 from tests.simulator.search.orders import failure_script, main, search

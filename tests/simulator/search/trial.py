@@ -3,9 +3,9 @@
 from contextlib import contextmanager, suppress
 from unittest.mock import patch
 
-from coreto.simulator import script_stage
-from coreto.simulator.script_arguments import UsageError
-from coreto.simulator.script_commands import COMMANDS, stage_in
+from coreto.simulator.scripts import stage as script_stage
+from coreto.simulator.scripts.arguments import UsageError
+from coreto.simulator.scripts.commands import COMMANDS, stage_in
 
 RECOVER = "recover"
 """A step that ends all faults, and then expects a write to reach every server (replication.md L1)."""

@@ -10,12 +10,12 @@ from tempfile import TemporaryDirectory
 from prompt_toolkit.input import create_pipe_input
 
 from coreto.client.chat import NetworkChat
+from coreto.commands.chat.saved_users import FileMemory
+from coreto.commands.session import ChatSession
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
-from coreto.prompt.chat.saved_users import FileMemory
-from coreto.prompt.session import ChatSession
 from coreto.wire.name_codes import code_in
-from tests.prompt.fake_screen import Person, Screen, wait_for
+from tests.commands.fake_screen import Person, Screen, wait_for
 from tests.support.random_users.model import MARKER, View, require
 
 CTRL_D, CTRL_U = "\x04", "\x15"

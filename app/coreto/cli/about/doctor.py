@@ -34,19 +34,21 @@ from coreto.client.direct_requests import ask_direct
 from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import find_running
 from coreto.launcher.config import addresses as ports
-from coreto.launcher.config.addresses import is_free, next_base_port
-from coreto.launcher.data.folder import DataFolder, try_lock
+from coreto.launcher.config.addresses import next_base_port
+from coreto.launcher.data.folder import DataFolder
+from coreto.launcher.data.folder_lock import try_lock
 from coreto.launcher.data.key_file import key_exposure_warning
 from coreto.net.own_address import COURSE_NAMES, LOOPBACK, host_of, is_loopback, port_of
 from coreto.net.security import PEER_PORT_STEP
 from coreto.net.sockets import end_context, make_context
 from coreto.net.system_blocks import app_control_advice, block_rule_advice, outgoing_advice
+from coreto.net.tcp_ports import is_free
 from coreto.net.threads import ThreadGroup
 from coreto.output.control_characters import DUMB_TERMINALS
 from coreto.output.results import Column, Rows
+from coreto.projects.compose.engine import Engine, EngineError
 from coreto.store.database import SQLITE_MIN
 from coreto.texts import N_, _
-from coreto.tools.compose.engine import Engine, EngineError
 
 Level = Literal["ok", "warn", "fail"]
 OK: Level = "ok"

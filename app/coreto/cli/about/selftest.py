@@ -57,9 +57,9 @@ def _conclude(options: argparse.Namespace, data: dict[str, object], lines: list[
 
 def _missing_part() -> str:
     """Return an error message if an optional part of the program is missing, else an empty string."""
-    import coreto.prompt.screen.terminal  # otherwise loaded only at a terminal, so the scenario would not test it
+    import coreto.prompt.terminal  # otherwise loaded only at a terminal, so the scenario would not test it
 
-    assert coreto.prompt.screen.terminal  # the import is the test; this only uses its name
+    assert coreto.prompt.terminal  # the import is the test; this only uses its name
     # Any sentence will do: without the Portuguese catalogue, it comes back in English.
     code = "overloaded"
     if Catalogue("pt").sentence(code) == SENTENCES[code]:

@@ -15,7 +15,7 @@ def ask_for_code(question: str) -> ClusterKey | None:
     """Return the key whose code the user types; None if the user types nothing, or there is no terminal."""
     if not sys.stdin.isatty():
         return None
-    from coreto.prompt.screen.line_mode import prepare_input  # a server that asks nothing starts faster without it
+    from coreto.prompt.line_mode import prepare_input  # a server that asks nothing starts faster without it
 
     # Without a controlling terminal, `getpass` reads `sys.stdin`, which a later prompt could then no longer configure.
     prepare_input(sys.stdin)

@@ -12,15 +12,15 @@ from coreto.cli.statuses import USAGE, CommandError
 from coreto.exercises.catalogue import EXERCISES, name_in
 from coreto.exercises.our_files import OurFiles
 from coreto.exercises.student_code.source_clues import declared_exercise
+from coreto.exercises.submissions.choice import choices_by_exercise
+from coreto.exercises.submissions.folders import name_list
+from coreto.exercises.submissions.projects import ProjectRules
+from coreto.exercises.submissions.roster import NO_NODE, Entry, graded_instead_of, with_rivals
 from coreto.exercises.trace import Failure
 from coreto.exercises.workers.class_verdicts import NOT_JUDGED, FileVerdict
+from coreto.projects.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import reason_of, with_home
-from coreto.tools.check.classes.solution_choice import choices_by_exercise
-from coreto.tools.check.classes.solution_projects import ProjectRules
-from coreto.tools.check.classes.solution_roster import NO_NODE, Entry, graded_instead_of, with_rivals
-from coreto.tools.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
-from coreto.tools.compose.folders import name_list
 
 
 class ResultFiles:

@@ -21,19 +21,19 @@ from coreto.cli.statuses import DONE, USAGE, CommandError
 from coreto.cli.teaching.exercises import offer_exercises, show_own_exercise, solved_exercises, write_starter
 from coreto.cli.teaching.own_exercise import open_exercise, read_exercise_file
 from coreto.client.errors import ClientError
+from coreto.commands.interpreter.name_suggestions import nearest
 from coreto.exercises.student_code.source_clues import may_have_node
 from coreto.exercises.student_code.source_files import PYTHON_ENDINGS
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
 from coreto.output.results import ALL_WORDS
-from coreto.page.teaching.lesson_fit import USUAL_PROGRAMS, obstacles
-from coreto.page.teaching.own_lessons import LessonError, read_own, warnings_of
-from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.teaching.learning_path import KINDS, Step, steps
 from coreto.teaching.lesson import LENSES, LETTERS, Card, Plan
 from coreto.teaching.lesson_roles import VOTERS_MIN
 from coreto.texts import _, choose_language
 from coreto.texts.user_text import excerpt, with_home
+from coreto.web.teaching.lesson_fit import USUAL_PROGRAMS, obstacles
+from coreto.web.teaching.own_lessons import LessonError, read_own, warnings_of
 
 COMMANDS = {
     "tour": (),

@@ -88,6 +88,6 @@ def _is_class(options: argparse.Namespace) -> bool:
     if path.suffix == ".py" and not path.is_dir():
         # A pattern such as `*.py`, which the shells of Windows do not expand.
         return "*" in str(path) and not path.exists()
-    from coreto.tools.check.classes.archives import archive_ending
+    from coreto.exercises.submissions.archives import archive_ending
 
     return path.is_dir() or bool(archive_ending(path))

@@ -15,8 +15,8 @@ from pathlib import Path
 import msgspec
 
 from coreto.cli.printing import columns, say, show
+from coreto.cli.projects.tap import journal_of
 from coreto.cli.statuses import DONE, USAGE, CommandError, refuse_flags
-from coreto.cli.tools.tap import journal_of
 from coreto.cli.viewing.journal_input import read_as_far_as_possible
 from coreto.cli.working_line import WorkingLine
 from coreto.journal.event import Event
@@ -30,10 +30,9 @@ from coreto.output.control_characters import write_lines
 from coreto.output.dates import MomentError, read_moment
 from coreto.output.line_wrapping import wrap_text
 from coreto.output.results import Drawing
-from coreto.page.hosting.journal_page import page_parts, warn_if_truncated
+from coreto.projects.tap.files import is_capture
 from coreto.texts import _
 from coreto.texts.quantities import UnreadableError, read_jump
-from coreto.tools.capture.files import is_capture
 from coreto.views.picture.coordinates import place_diagram
 from coreto.views.picture.draw import plot_svg
 from coreto.views.picture.event_selection import (
@@ -58,6 +57,7 @@ from coreto.views.picture.plot import COLUMNS_DEFAULT, RANGE_COLUMNS, write_spar
 from coreto.views.picture.series import series_of
 from coreto.views.picture.svg import write_svg
 from coreto.views.picture.text import write_text
+from coreto.web.hosting.journal_page import page_parts, warn_if_truncated
 
 PAGE_REFUSES = ("around", "last", "lanes", "kinds", "entry", "channel")
 

@@ -40,7 +40,7 @@ def _serve_cluster(folder: Path) -> int:
     sys.modules.setdefault("ssl", None)  # type: ignore[arg-type]
     import aiohttp.web  # noqa: F401
 
-    from coreto.page.hosting.server_process import serve_live
+    from coreto.web.hosting.server_process import serve_live
 
     gc.freeze()
     gc.enable()
@@ -57,8 +57,8 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
     from coreto.cli.working_line import WorkingLine
     from coreto.journal.file import JournalError, read_beginning
     from coreto.net.own_address import LOOPBACK
-    from coreto.page.hosting.journal_page import replace_recording, serve_recording, warn_if_truncated
-    from coreto.page.web.open_browser import open_browser
+    from coreto.web.hosting.journal_page import replace_recording, serve_recording, warn_if_truncated
+    from coreto.web.server.open_browser import open_browser
 
     first_events = read_beginning(path)  # empty unless the journal is large
     try:
@@ -95,10 +95,10 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
 
 def _read(path: Path, options: argparse.Namespace) -> Sequence[Event]:
     """Return the events of a journal or a capture. Raise `JournalError` only if none can be shown; otherwise warn."""
-    from coreto.cli.tools.tap import journal_of
+    from coreto.cli.projects.tap import journal_of
     from coreto.cli.viewing.journal_input import read_as_far_as_possible
     from coreto.cli.working_line import WorkingLine
-    from coreto.tools.capture.files import is_capture
+    from coreto.projects.tap.files import is_capture
 
     if is_capture(path):
         return journal_of([path], options)[1]

@@ -48,7 +48,7 @@ from coreto.exercises.planning.schedule import (
 )
 from coreto.exercises.planning.strikes import Cue, Harm, Move, Strike, Victims
 from coreto.exercises.trace import Send, Step, StepKind
-from coreto.simulator.virtual_time import Scheduler
+from coreto.simulator.cluster.virtual_time import Scheduler
 
 PATIENCE_MIN, PATIENCE_MAX = 1.5, 5.0
 """A strike waits for its cue for twice the longest timer set so far, clamped to this range in seconds. After that, it

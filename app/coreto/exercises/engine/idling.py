@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from coreto.exercises.engine.flood import TICK_SECONDS
 from coreto.exercises.trace import Report, Send, SetTimer, Step
-from coreto.simulator.virtual_time import Scheduler
+from coreto.simulator.cluster.virtual_time import Scheduler
 
 IDLE_SECONDS_MIN = 0.5
 STEPS_PER_TICK_MIN = 4

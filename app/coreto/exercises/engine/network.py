@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition, Schedule
 from coreto.exercises.trace import Send, Step
-from coreto.simulator.virtual_time import Scheduler
+from coreto.simulator.cluster.virtual_time import Scheduler
 
 
 class _HeldMessage(NamedTuple):

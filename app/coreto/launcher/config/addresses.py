@@ -19,8 +19,7 @@ import msgspec
 
 from coreto.net.advertised_address import RoomAddress
 from coreto.net.own_address import EVERY_INTERFACE, LOOPBACK, has_address, is_loopback, room_host
-from coreto.net.tcp_ports import BUSY_ERRORS
-from coreto.net.tcp_ports import is_free as is_free  # noqa: PLC0414 -- part of this module's interface
+from coreto.net.tcp_ports import BUSY_ERRORS, is_free
 from coreto.texts import _
 from coreto.wire.dialect import Format
 

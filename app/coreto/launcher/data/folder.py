@@ -52,9 +52,7 @@ from coreto.launcher.data.deletion import (
     replace_folder,
     vacate,
 )
-from coreto.launcher.data.folder_lock import MACHINE_SUFFIX
-from coreto.launcher.data.folder_lock import FolderLock as FolderLock  # noqa: PLC0414 -- part of this module's interface
-from coreto.launcher.data.folder_lock import try_lock as try_lock  # noqa: PLC0414 -- part of this module's interface
+from coreto.launcher.data.folder_lock import MACHINE_SUFFIX, FolderLock
 from coreto.launcher.data.key_file import KEY_FILE, TEACHER_KEY_FILE
 from coreto.launcher.data.lab_state import LAB_FILE
 from coreto.launcher.data.ownership import is_own_file, is_system_file

@@ -24,11 +24,12 @@ from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coreto.launcher.config.addresses import NATS, NATS_INNER, Addresses, is_free
+from coreto.launcher.config.addresses import NATS, NATS_INNER, Addresses
 from coreto.launcher.jetstream.nats_server import LOG, PROGRAM, SETTINGS, NatsServer, end_orphan, find_program
 from coreto.launcher.jetstream.stream_owner import StreamOwnership
 from coreto.net.nats_address import read_addresses, without_logins
 from coreto.net.own_address import LOOPBACK
+from coreto.net.tcp_ports import is_free
 from coreto.net.threads import ThreadGroup
 from coreto.store.files import make_folder, write_whole
 from coreto.texts import ExplainedError, Sentence, _
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
     from nats.js.api import StreamInfo
 
     from coreto.core.consensus.stream import Bookmark
-    from coreto.roles.nats_offline import Stream
+    from coreto.roles.jetstream.offline import Stream
 
 __all__ = ["NAMES", "OWN", "PROGRAM", "LogStream", "NatsError", "check_client", "end_orphans"]
 
@@ -179,14 +180,14 @@ class LogStream:
 
     def stream(self, cluster: str) -> Stream:
         """Return an object that reads and writes the stream of a cluster while its servers are stopped."""
-        from coreto.roles.nats_offline import RUNNING, STARTING, Stream  # only this needs the NATS client
+        from coreto.roles.jetstream.offline import RUNNING, STARTING, Stream  # only this needs the NATS client
 
         return Stream(self.urls, cluster, STARTING if self.servers else RUNNING, self._check_own_servers)
 
     def claim(self, cluster: str, metadata: Mapping[str, str]) -> None:
         """Make this data folder the owner of a stream in an existing NATS (see `stream_owner`). Raise `FolderError` if
         the stream's `metadata` names another folder that may still use it."""
-        from coreto.roles.nats_offline import NoStreamError
+        from coreto.roles.jetstream.offline import NoStreamError
 
         if self.servers:  # a copy of this folder has its own stream
             return
@@ -246,7 +247,7 @@ class LogStream:
     def _verify(self, cluster: str, bookmarks: Sequence[Bookmark], recorded_location: Sequence[str]) -> None:
         """Check that the stream is consistent with the servers' log, and record its location. Create the stream if the
         cluster doesn't have one yet."""
-        from coreto.roles.nats_offline import NoStreamError
+        from coreto.roles.jetstream.offline import NoStreamError
 
         location = OWN if self.servers else self.urls
         is_moved = recorded_location not in ((), location)
@@ -414,7 +415,7 @@ def _check_settings(program: str, settings: Path) -> None:
 
 def _risk_warnings(info: StreamInfo, *, is_own: bool) -> Iterable[str]:
     """Yield warnings about how the stream could lose or refuse messages."""
-    from coreto.roles.nats_api import REPLICAS
+    from coreto.roles.jetstream.api import REPLICAS
 
     config = info.config
     replica_count = config.num_replicas or 1

@@ -22,7 +22,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from coreto.launcher.data.folder import FolderLock, try_lock
+from coreto.launcher.data.folder_lock import FolderLock, try_lock
 from coreto.launcher.program import signals
 from coreto.launcher.supervision.spawn import detached_options, stands_still, suspend, wait_or_kill
 from coreto.net import cancellation

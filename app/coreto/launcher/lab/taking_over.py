@@ -26,6 +26,7 @@ from coreto.launcher.data.key_file import TEACHER_KEY_FILE, keep_key, read_key
 from coreto.launcher.data.lab_state import LabState, read_lab_state, write_lab_state
 from coreto.launcher.data.start_decision import FolderContents
 from coreto.launcher.lab.first_machine import ask_whom_they_follow, new_tie_break, sealing_key
+from coreto.net import tcp_ports
 from coreto.net.own_address import has_address, host_of
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
@@ -180,7 +181,7 @@ def _add_learner(
     wiped_ranks = [int(name[1:]) for name in wiped_names if name[1:].isdigit()]  # the server of rank 2 is `s2`
     unused_ranks = (rank for rank in itertools.count(1) if rank not in used_ranks and f"s{rank}" not in used_names)
     candidate_ranks = itertools.chain(sorted(wiped_ranks), unused_ranks)
-    rank = next(rank for rank in candidate_ranks if ports.is_free("0.0.0.0", base_port + ports.FIRST_SERVER + rank))
+    rank = next(rank for rank in candidate_ranks if tcp_ports.is_free("0.0.0.0", base_port + ports.FIRST_SERVER + rank))
     with opened(folder.server(f"s{rank}")) as store:
         store.store_bootstrap_record(
             BootstrapRecord(f"s{rank}", secrets.token_hex(16), discovery.cluster, discovery.initial_config, rank)

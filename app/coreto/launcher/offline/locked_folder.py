@@ -10,13 +10,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-from coreto.launcher.data.folder import (
-    SERVER_LOCK,
-    SERVERS,
-    DataFolder,
-    FolderError,
-    FolderLock,
-)
+from coreto.launcher.data.folder import SERVER_LOCK, SERVERS, DataFolder, FolderError
+from coreto.launcher.data.folder_lock import FolderLock
 from coreto.launcher.data.start_decision import FolderContents
 from coreto.store.copies import FileSummary, summarize_file
 from coreto.store.database import DamagedFileError, StoreError

@@ -26,7 +26,7 @@ from coreto.texts import ExplainedError, Sentence, _
 from coreto.wire.log import Batch, is_intact
 
 if TYPE_CHECKING:
-    from coreto.roles.nats_offline import Stream
+    from coreto.roles.jetstream.offline import Stream
 
 MESSAGE_BYTES = 256 * 1024
 """Batches are combined into messages of up to this many bytes."""
@@ -89,7 +89,7 @@ def move_to_disk(
 def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> bool:
     """Append the stream entries that are missing from a server's log, as the server would if it were running. Return
     False if the stream is missing or is behind the server's log."""
-    from coreto.roles.nats_offline import NoStreamError  # only this needs the NATS client
+    from coreto.roles.jetstream.offline import NoStreamError  # only this needs the NATS client
 
     _sequence, index = store.stream_position()
     # Truncate the log after the last entry that came from the stream: later ones may never have reached it.

@@ -1,7 +1,7 @@
 """What the player of a puzzle sees after each move: the servers, their logs, and the messages in flight.
 
 A `Board` is sent to the web interface. It contains no sentences: the web interface generates those
-(`page/files/texts/board.js`).
+(`web/files/texts/board.js`).
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Literal
 import msgspec
 
 from coreto.core.server.node import Node
-from coreto.simulator.server import Server
+from coreto.simulator.cluster.server import Server
 from coreto.wire.log import EPOCH_ZERO, Batch, Command, Entry, Epoch, Noop
 
 CHAT_MAX = 200

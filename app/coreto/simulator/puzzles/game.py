@@ -13,12 +13,12 @@ from contextlib import nullcontext
 from functools import cache, partial
 from itertools import combinations
 
+from coreto.simulator.cluster.removed_rules import without
 from coreto.simulator.puzzles.board import Board, MessageInFlight, Note, ServerState, owner_of, state_of
 from coreto.simulator.puzzles.judge import harms, outlook
 from coreto.simulator.puzzles.reading import Puzzle
 from coreto.simulator.puzzles.stage import TEXTS, PuzzleStage, WaitingMessage
-from coreto.simulator.removed_rules import without
-from coreto.simulator.script_commands import COMMANDS
+from coreto.simulator.scripts.commands import COMMANDS
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
 

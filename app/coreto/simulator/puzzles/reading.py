@@ -15,8 +15,8 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.simulator.script import parse
-from coreto.simulator.script_player import Words
+from coreto.simulator.scripts.player import Words
+from coreto.simulator.scripts.script import parse
 
 BUILT_IN = Path(__file__).parent / "builtin"
 PACKAGE = Path(__file__).parents[2]

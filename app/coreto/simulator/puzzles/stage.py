@@ -18,13 +18,13 @@ from coreto.core.interfaces import DamageError
 from coreto.core.server.node import Node
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import Event
-from coreto.simulator.checkers import Checkers
-from coreto.simulator.cluster import CLUSTER
+from coreto.simulator.cluster.checkers import Checkers
+from coreto.simulator.cluster.cluster import CLUSTER
+from coreto.simulator.cluster.server import Server
+from coreto.simulator.cluster.server_inputs import DirectRequest, Synced
 from coreto.simulator.puzzles.board import MessageContent, Note, Tile, log_of, owner_of, role_of, tiles_in
-from coreto.simulator.script_stage import FLOW_ROUNDS_MAX, ONE_BATCH, Stage
-from coreto.simulator.script_text import kind_of
-from coreto.simulator.server import Server
-from coreto.simulator.server_inputs import DirectRequest, Synced
+from coreto.simulator.scripts.stage import FLOW_ROUNDS_MAX, ONE_BATCH, Stage
+from coreto.simulator.scripts.text import kind_of
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.log import EPOCH_ZERO, Epoch
 from coreto.wire.peer import (

@@ -21,7 +21,12 @@ MENTION = re.compile(
 )
 """A command that only names a place or a program, as in "the terminal where `coreto up` is running", is no advice. The
 pages that messages name are checked below."""
-NOTICES = ("launcher/monitoring", "cli/launch/role_program.py", "prompt/cluster/notices.py", "prompt/cluster/state.py")
+NOTICES = (
+    "launcher/monitoring",
+    "cli/launch/role_program.py",
+    "commands/cluster/notices.py",
+    "commands/cluster/state.py",
+)
 NOTICE_WORDS_MAX = 45
 
 

@@ -6,8 +6,9 @@ import pytest
 
 from coreto.client.client import Client
 from coreto.launcher.config.addresses import JOINED
-from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderLock
+from coreto.launcher.data.folder import SERVER_LOCK, DataFolder
 from coreto.launcher.data.folder_contents import read_contents
+from coreto.launcher.data.folder_lock import FolderLock
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
 from coreto.launcher.offline.set_aside import blank_disk
 from coreto.launcher.supervision.runner import StartError

@@ -1,0 +1,161 @@
+"""`coreto tap -`: reads a capture from standard input as it arrives, and shows it in the web interface.
+
+One thread only empties the pipe, because tcpdump drops packets while it cannot write. A second one runs the `LiveTap`.
+The main thread waits for Ctrl-C, which so never interrupts the decoding of a packet.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+from coreto.cli.printing import say
+from coreto.cli.projects.tap_summary import print_summary
+from coreto.cli.statuses import DONE, USAGE, CommandError
+from coreto.cli.viewing.journal_output import journal_to
+from coreto.commands.tap_news import TapNews, print_news
+from coreto.journal.event import Event
+from coreto.journal.sink import Sink
+from coreto.launcher.program.signals import stop_interrupting
+from coreto.net.threads import ThreadGroup
+from coreto.projects.compose.watch import CHUNK_BYTES, SLICE_SECONDS
+from coreto.projects.tap.corrections import Corrections
+from coreto.projects.tap.formats.schema import Schema
+from coreto.projects.tap.live import LiveTap
+from coreto.projects.tap.wire.packets import begins_capture
+from coreto.recording.spool import Spool
+from coreto.texts import _
+from coreto.texts.user_text import reason_of
+from coreto.web.hosting.journal_page import write_page
+from coreto.web.projects.project_page import ProjectPage
+
+EXAMPLE = "sudo tcpdump -i any -U -w - | coreto tap -"
+UNREAD_BYTES_MAX = 8 << 20
+"""When this much waits to be decoded, the pipe is not read, and tcpdump may lose packets."""
+
+
+def run(options: argparse.Namespace, protos: Schema, corrections: Corrections) -> int:
+    """Show the stream until it ends or the user presses Ctrl-C, and then print its summary."""
+    if sys.stdin is None or sys.stdin.isatty():
+        raise CommandError(_("Send a capture to standard input, for example: {command}", command=EXAMPLE), USAGE)
+    with ExitStack() as stack:
+        write_journal = stack.enter_context(journal_to(options.journal, "tap"))
+        first_bytes = _read_first_bytes()
+        view = _LiveView(protos, corrections, has_page=not options.no_page)
+        stack.callback(view.close)
+        if view.page is not None:
+            say(_("See it in your browser: {address}", address=view.page.address))
+            if sys.stdout.isatty():
+                view.page.show()
+        say(_("Start your programs now. Findings appear here; Ctrl-C stops and summarizes."))
+        stopping = threading.Event()
+        reading = stack.enter_context(ThreadPoolExecutor(1)).submit(view.follow, _Pipe(first_bytes), stopping)
+        stack.callback(stopping.set)
+        with suppress(KeyboardInterrupt):
+            while wait([reading], SLICE_SECONDS).not_done:  # in slices: Windows delivers no signal during a wait
+                pass
+        stop_interrupting()
+        stopping.set()
+        try:
+            reading.result()
+            # Only now, because the events of each new tap replace the earlier ones.
+            for event in view.spool.events() if options.journal else ():
+                write_journal(event)
+        except OSError as error:
+            raise CommandError(_("A temporary file cannot be written: {reason}", reason=reason_of(error))) from None
+    print_summary(view.live.tap.summary(), options.json)
+    return DONE
+
+
+def _read_first_bytes() -> bytes:
+    """Wait for the beginning of a capture, during which sudo may ask for a password. Refuse anything else."""
+    data = b""
+    while len(data) < 4 and (piece := _read_piece()):
+        data += piece
+    if not data:
+        raise CommandError(_("Standard input ended before a capture began. Try: {command}", command=EXAMPLE))
+    if not begins_capture(data):
+        raise CommandError(_("Standard input is not a pcap or pcapng capture. Try: {command}", command=EXAMPLE))
+    return data
+
+
+def _read_piece() -> bytes:
+    try:
+        return os.read(sys.stdin.fileno(), CHUNK_BYTES)
+    except OSError:  # Windows reports a closed pipe as an error
+        return b""
+
+
+class _Pipe:
+    """Reads standard input in a thread of its own."""
+
+    def __init__(self, first_bytes: bytes) -> None:
+        self.ended = threading.Event()
+        self._unread = bytearray(first_bytes)
+        self._has_room = threading.Condition()
+        ThreadGroup().start("stdin", self._read)  # never joined: nothing interrupts a read from a pipe on Windows
+
+    def take(self) -> bytes:
+        with self._has_room:
+            data = bytes(self._unread)
+            self._unread.clear()
+            self._has_room.notify()
+        return data
+
+    def _read(self) -> None:
+        while data := _read_piece():
+            with self._has_room:
+                self._unread += data
+                self._has_room.wait_for(lambda: len(self._unread) < UNREAD_BYTES_MAX)
+        self.ended.set()
+
+
+class _LiveView:
+    """Passes the events of a `LiveTap` to the terminal, the web interface and a `Spool`."""
+
+    def __init__(self, protos: Schema, corrections: Corrections, *, has_page: bool) -> None:
+        self.spool = Spool()
+        self.page: ProjectPage | None = None
+        self._news = TapNews()
+        self.live = LiveTap(self._start_again, protos, corrections)
+        if has_page:
+            self.page = ProjectPage(
+                None,
+                lambda: time.time() + self.live.clock_offset,
+                lambda: write_page(self.spool.latest(), Path.cwd().name),
+                say,
+            )
+
+    def follow(self, pipe: _Pipe, stopping: threading.Event) -> None:
+        """Decode the stream until it ends, is damaged, or `stopping` is set."""
+        is_last = False
+        while not is_last:
+            is_last = pipe.ended.wait(SLICE_SECONDS) or stopping.is_set() or self.live.tap.is_damaged
+            self.live.feed(pipe.take(), time.time())
+            with suppress(OSError):  # the terminal was closed
+                print_news(self._news.take())
+        self.live.finish()
+
+    def close(self) -> None:
+        if self.page is not None:
+            self.page.stop()
+        self.spool.close()
+
+    def _start_again(self) -> Sink:
+        self.spool.close()
+        self.spool = Spool()
+        if self.page is not None:
+            self.page.clear()
+        return self._record
+
+    def _record(self, event: Event) -> None:
+        self.spool.record(event)
+        self._news.record(event)
+        if self.page is not None:
+            self.page.record(event)

@@ -1,0 +1,283 @@
+"""The teacher's commands.
+
+`/class` has two groups of actions. Some decide who may write: close, open, slow, mute, hide. The others manage
+protected names. `confirm` with a student's digits gives the name back; `admit` gives it without the earlier private
+messages; `code` makes a new code, and `free` ends the protection.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from coreto.client.bot import CHANNELS, bot_names
+from coreto.commands.chat.partial_answers import list_label
+from coreto.commands.chat.typed_names import matching_conversation
+from coreto.commands.cluster.invitation import invite
+from coreto.commands.errors import UsageError, refused
+from coreto.commands.handlers.cluster import index_of, refuse_if_replaced
+from coreto.commands.interpreter.command_definition import BY_NAME, QUOTES, command, whole_number
+from coreto.commands.names import teacher_answers
+from coreto.commands.names.protection import renew_code
+from coreto.commands.session import ChatSession
+from coreto.launcher.admin.requests import Bots
+from coreto.output.results import Done, Fact, Facts, Rows
+from coreto.texts import N_, _
+from coreto.wire.names import clean_name, comparable
+from coreto.wire.refusal import RefusalError
+
+BOTS_MAX = 50
+"""Maximum bots that /bots starts."""
+SLOW_SECONDS_MAX = 3_600
+"""Maximum seconds between two messages in slow mode."""
+_CONFIRM_NUMBER_MAX = 999_999_999
+"""Largest number that `/class confirm` sends; the servers compare it with the digits of each request."""
+PORTUGUESE = {
+    "fechar": "close",
+    "abrir": "open",
+    "devagar": "slow",
+    "silenciar": "mute",
+    "liberar": "unmute",
+    "esconder": "hide",
+    "silenciar-autor": "mute-author",
+    "pedidos": "requests",
+    "confirmar": "confirm",
+    "admitir": "admit",
+    "codigo": "code",
+    "desproteger": "free",
+    "desproteger-todos": "free-all",
+}
+"""The Portuguese words of /class."""
+
+
+@command(
+    '/class [close|open|slow NUMBER|mute USER|unmute USER|hide @USER|hide "TEXT"|mute-author "TEXT"|requests|'
+    "confirm USER NUMBER|admit|code USER|free USER|free-all]",
+    N_("decide who may write; without an argument, show the current rules"),
+    "/class close",
+    "/class mute bia",
+    also="aula turma moderate moderar",
+    browser="teach",
+)
+def _class(session: ChatSession, decision: str = "") -> Done | Facts | Rows:
+    first_word, _space, rest = decision.partition(" ")
+    rest = rest.strip()
+    match PORTUGUESE.get(comparable(first_word), first_word.lower()):
+        case "":
+            return _current_rules(session)
+        case "close" if not rest:
+            _set_closed(session, is_closed=True)
+            rule = _("The class is closed: only you can write, and the others can read. To open it, type /class open.")
+            return Done(_with_exemption(rule))
+        case "open" if not rest:
+            _set_closed(session, is_closed=False)
+            return Done(_("The class is open: everybody can write."))
+        case "slow" if (seconds := whole_number(rest, SLOW_SECONDS_MAX)) is not None:
+            return _set_slow_mode(session, seconds)
+        case "mute" if rest:
+            return Done(_mute(session, _existing_user(session, rest)))
+        case "unmute" if rest:
+            user = _existing_user(session, rest)
+            session.chat.moderate("unmute", user=user)
+            return Done(_("{user} can write again.", user=user))
+        case "hide" if rest:
+            return _hide(session, rest)
+        case action:  # also an action above with a wrong argument, which ends in the usage error there
+            return _manage_names(session, action, rest)
+
+
+def _manage_names(session: ChatSession, action: str, rest: str) -> Done | Rows:
+    """Carry out the remaining actions of /class: those about names, and `mute-author`."""
+    user, _space, digits = rest.rpartition(" ")
+    match action:
+        case "requests" if not rest:
+            return teacher_answers.list_requests(session)
+        case "confirm" if user and (number := whole_number(digits, _CONFIRM_NUMBER_MAX)):
+            return teacher_answers.confirm(session, _user_name(user.strip()), number)
+        case "admit" if not rest:
+            return teacher_answers.admit(session)
+        case "mute-author" if rest.strip(QUOTES):
+            reply = session.chat.moderate("mute_author", number=index_of(session, rest.strip(QUOTES)))
+            return Done(_mute_confirmation(session, reply.get("user", ""), reply))
+        case "code" if rest:
+            return renew_code(session, _user_name(rest))
+        case "free" if rest:
+            user = _user_name(rest)
+            session.chat.moderate("free", user=user)
+            return Done(
+                _("Anybody can take the name {user} now, but will not see its earlier private messages.", user=user)
+            )
+        case "free-all" if not rest:
+            session.chat.moderate("free_all")
+            return Done(_("All names but yours are free: everybody can log in and protect their name again."))
+        case _:
+            usage = BY_NAME["class"].usage
+            raise UsageError(_("Choose what to do: {usage}. For example: /class slow 10", usage=usage))
+
+
+@command(
+    "/invite [chat|terminal|screen|server|teacher] [ADDRESS]",
+    N_("show how others can join; /invite server shows a secret code"),
+    "/invite",
+    "/invite server",
+    also="convidar convite",
+)
+def _invite(session: ChatSession, what: str = "chat", address: str = "") -> Facts:
+    return invite(session.need_control(), what, address)
+
+
+@command(
+    "/bots [COUNT]",
+    N_("set the number of chat bots; 0 stops them"),
+    "/bots 2",
+    "/bots 0",
+    also="robos",
+    browser="teach",
+)
+def _bots(session: ChatSession, count: str = "") -> Done:
+    control = session.need_control()
+    # `Bots()` without a count changes nothing, and only asks which bots run.
+    request = _bots_request(session, count) if count else Bots()
+    if request.count:
+        refuse_if_replaced(control)
+    reply = control.ask(request)
+    names = reply.get("bots")
+    if not names:
+        return Done(_("No bots are running. To start two, type /bots 2."))
+    sentences = [
+        _("Bots running: {names}. Their channels: {channels}.", names=", ".join(names), channels=", ".join(CHANNELS))
+    ]
+    if failures := reply.get("failures"):
+        reason = next(iter(failures.values()))
+        sentences.append(_("Messages from {names} are failing. {reason}", names=", ".join(failures), reason=reason))
+    elif session.open_conversation not in CHANNELS:
+        sentences.append(_("To read them, type /join {channel}.", channel=CHANNELS[0]))
+    return Done(" ".join([*sentences, _("To stop them, type /bots 0.")]))
+
+
+def _bots_request(session: ChatSession, count_text: str) -> Bots:
+    if count_text not in map(str, range(BOTS_MAX + 1)):
+        raise UsageError(_("Type a number of bots from 0 to {limit}. For example: /bots 2", limit=BOTS_MAX))
+    count = int(count_text)
+    if not count:
+        return Bots(0)  # needs no server, so it also works while the cluster is broken
+    return Bots(count, tuple(bot_names(count, session.chat.taken_names())))
+
+
+def _set_closed(session: ChatSession, *, is_closed: bool) -> None:
+    session.notices.expect_class(is_closed=is_closed)
+    session.chat.moderate("close" if is_closed else "open")
+    if session.is_at_terminal:
+        session.check_cluster()  # for the status line
+
+
+def _user_name(text: str) -> str:
+    try:
+        return clean_name(text.strip(QUOTES).removeprefix("@").strip(QUOTES))
+    except RefusalError as refusal:
+        raise refused(refusal) from None
+
+
+def _existing_user(session: ChatSession, text: str) -> str:
+    """Like `_user_name`, in any case. Decisions that can't be undone need the exact name."""
+    return matching_conversation(_user_name(text), session.chat.users())
+
+
+def _current_rules(session: ChatSession) -> Facts:
+    moderation = session.chat.current_status().get("moderation") or {}
+    slow_seconds = moderation.get("slow")
+    muted = moderation.get("muted") or {}
+    muted_labels = [f"{name} ({machine})" if machine else name for name, machine in muted.items()]
+    # `muted_authors`: computers that are muted although the name that was used there is not.
+    for name, machines in moderation.get("muted_authors", {}).items():
+        muted_labels.append(_("{machines} (wrote as {user})", machines=", ".join(machines) or "?", user=name))
+    return Facts(
+        _("Class rules"),
+        (
+            Fact("writing", _("who can write"), _("only the teacher") if moderation.get("closed") else _("everybody")),
+            Fact(
+                "slow",
+                _("slow mode"),
+                _("one message every {seconds} s", seconds=slow_seconds) if slow_seconds else _("off"),
+            ),
+            Fact("muted", _("muted"), ", ".join(muted_labels) or _("nobody")),
+        ),
+    )
+
+
+def _set_slow_mode(session: ChatSession, seconds: int) -> Done:
+    session.chat.moderate("slow", number=seconds)
+    if not seconds:
+        return Done(_("Slow mode is off."))
+    rule = _("Slow mode: one message every {seconds} s from each person, and from each machine.", seconds=seconds)
+    return Done(_with_exemption(rule))
+
+
+def _with_exemption(rule: str) -> str:
+    """Add whom a rule does not bind: a teacher who rehearses in a second window would think that it has failed."""
+    return " ".join([rule, _("Your own Coreto windows on this machine are exempt, under any name.")])
+
+
+def _mute(session: ChatSession, user: str) -> str:
+    return _mute_confirmation(session, user, session.chat.moderate("mute", user=user))
+
+
+def _mute_confirmation(session: ChatSession, user: str, reply: Mapping[str, Any]) -> str:
+    """Say who can no longer write. The servers may mute the name, the `machine` from which it was used, or both;
+    `affected` lists the other users at that machine."""
+    machine = reply.get("machine", "")
+    affected_users = list_label(reply.get("affected", ()), reply.get("more_affected", 0))
+    if reply.get("name_muted", True):
+        confirmation = _name_muted_text(session, user, machine)
+    else:
+        confirmation = _(
+            "Nobody at {machine} can write now. {user} can still write from other machines. To undo this, type /class "
+            "unmute {user}.",
+            user=user,
+            machine=machine,
+        )
+    if affected_users:
+        confirmation = " ".join([confirmation, _("This also affects: {users}.", users=affected_users)])
+    return _with_exemption(confirmation)
+
+
+def _name_muted_text(session: ChatSession, user: str, machine: str) -> str:
+    if user == session.user:  # muting does not apply to the teacher's own programs
+        return _(
+            "Nobody but you can write as {user} now. To undo this, type /class unmute {user}.",
+            user=user,
+        )
+    if machine:
+        return _(
+            "{user} can no longer write, and neither can anybody else at {machine}. To undo this, type /class "
+            "unmute {user}.",
+            user=user,
+            machine=machine,
+        )
+    return _(
+        "{user} can no longer write. If the same person comes back under another name, mute that name too. To undo "
+        "this, type /class unmute {user}.",
+        user=user,
+    )
+
+
+def _hide(session: ChatSession, target: str) -> Done:
+    """Hide all messages of `@USER`, and mute that user too. Any other target is a text, by which `index_of` finds the
+    log index of one message."""
+    if target.startswith("@"):
+        user = _user_name(target)
+        mute_confirmation = _mute(session, user)
+        reply = session.chat.moderate("hide", user=user)
+        channels = reply.get("channels")
+        sentences = [_("Messages and topics from {user} are hidden.", user=user), mute_confirmation]
+        if channels:
+            sentences.append(
+                _(
+                    "{user} created these channels, which you can /rename or /delete: {channels}.",
+                    user=user,
+                    channels=list_label(channels, reply.get("more_channels", 0)),
+                )
+            )
+        return Done(" ".join(sentences))
+    session.chat.moderate("hide", number=index_of(session, target.strip(QUOTES)))
+    return Done(_("The message is now hidden in the history and in browsers. Terminals that have shown it still do."))

@@ -1,0 +1,69 @@
+"""Runs a program check in a separate process, sandboxed if possible.
+
+`run_enclosed` writes the job into a temporary folder, and starts Coreto again, in Linux namespaces where the system
+allows it. That process calls `run_prepared`, which leaves the report in the same folder.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+import msgspec
+
+from coreto.launcher.supervision.spawn import run_child
+from coreto.net.sandbox import enclosing_command, no_sandbox_sentence
+from coreto.net.threads import ThreadGroup
+from coreto.projects.check.programs.checker import run_check
+from coreto.projects.check.programs.report import CheckJob, CheckReport
+from coreto.texts import _, activate
+
+JOB_FILE = "job.json"
+REPORT_FILE = "report.json"
+STEP_FILE = "step.txt"
+"""Holds a sentence about the current step."""
+STEP_POLL_SECONDS = 0.25
+TIME_LIMIT_FACTOR = 6.0
+"""Maximum duration of a check, as a multiple of the program's time limit."""
+
+
+def run_enclosed(job: CheckJob, show_step: Callable[[str], None] = lambda text: None) -> CheckReport:
+    """Run a check and return its report. If the checker's process fails or takes too long, the report has the reason in
+    `error_text`. `show_step` is called regularly, from another thread, with a sentence about the current step."""
+    command_prefix = enclosing_command()
+    if job.needs_sandbox and not command_prefix:
+        return CheckReport(job.kind, job.seed, error_text=no_sandbox_sentence())
+    job = msgspec.structs.replace(job, enclosed=bool(command_prefix))
+    with tempfile.TemporaryDirectory(prefix="coreto-check-", ignore_cleanup_errors=True) as name:
+        folder = Path(name)
+        (folder / JOB_FILE).write_bytes(msgspec.json.encode(job))
+        limit = job.limits.seconds * TIME_LIMIT_FACTOR
+        # The word `client` only selects a command that takes `--prepared`. The kind of check is in the job's file.
+        with ThreadGroup() as threads:
+            (folder / STEP_FILE).write_text(_("Preparing the check"), "utf-8")
+            threads.repeat("check-step", STEP_POLL_SECONDS, lambda: _report_step(folder, show_step))
+            finished = run_child(["check", "client", "--prepared", name], limit, before=command_prefix)
+        if finished is None:
+            return CheckReport(
+                job.kind, job.seed, error_text=_("The check took more than {limit} s.", limit=int(limit))
+            )
+        with contextlib.suppress(OSError, msgspec.DecodeError):
+            return msgspec.json.decode((folder / REPORT_FILE).read_bytes(), type=CheckReport)
+        lines = finished.errors.splitlines()
+        return CheckReport(job.kind, job.seed, error_text=lines[-1] if lines else _("The checker exited."))
+
+
+def _report_step(folder: Path, show_step: Callable[[str], None]) -> None:
+    with contextlib.suppress(OSError):
+        if text := (folder / STEP_FILE).read_text("utf-8", "replace"):  # it is empty while it is being written
+            show_step(text)
+
+
+def run_prepared(folder: Path) -> None:
+    """Run the check that is described in a folder, and write the report there."""
+    job = msgspec.json.decode((folder / JOB_FILE).read_bytes(), type=CheckJob)
+    activate(job.language)
+    report = run_check(job, folder, on_step=lambda text: (folder / STEP_FILE).write_text(text, "utf-8"))
+    (folder / REPORT_FILE).write_bytes(msgspec.json.encode(report))

@@ -1,0 +1,151 @@
+"""Writes a capture's traffic and inferences as journal events.
+
+This is the tap's last stage. Each host gets a lane, and each message becomes a `Sent` and a `Received` event, so the
+web interface can draw a captured system just like Coreto's own cluster.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from coreto.journal.event import Event
+from coreto.journal.events import HostSeen, Inferred, Logged, Received, Sent
+from coreto.journal.sink import Sink
+from coreto.journal.traffic_events import Reading
+from coreto.projects.tap.formats.payloads import write_payload
+from coreto.projects.tap.meaning.reading import Meaning
+from coreto.projects.tap.message import Host, WireMessage
+
+OUTSIDE = "cluster"
+"""The role and the lane of events that belong to no host."""
+PATH_MAX = 300
+"""Maximum characters in the keys that lead to a Lamport timestamp."""
+
+
+class JournalWriter:
+    """Gives events their lane, time and id, and reports hosts and guesses only when they change."""
+
+    def __init__(self, sink: Sink, meaning: Meaning) -> None:
+        self._sink = sink
+        self._meaning = meaning
+        self._event_count = 0
+        self._last_times: dict[str, float] = {}
+        self._runs: dict[str, int] = {}
+        """How often each host has started again. The number is part of its events' ids."""
+        self._hosts: dict[Host, HostSeen] = {}
+        self._guesses: dict[str, Inferred] = {}
+
+    def note(self, event: Event, lane: str, time: float) -> None:
+        """Write an event on a lane, whose time never goes back. A log line is exempt, and does not advance it."""
+        # A container's log line may arrive before packets that are older than it. If it advanced the lane's time, those
+        # packets would be moved forward too, and a request could appear after its reply.
+        if isinstance(event, Logged):
+            envelope = self._next_envelope(lane, 0.0) | {"time": time}
+        else:
+            envelope = self._next_envelope(lane, time)
+        self._sink(msgspec.structs.replace(event, **envelope))
+
+    def restart(self, host: Host) -> None:
+        """Begin a new run of a host: its Lamport timestamps may be lower than before."""
+        self._runs[host.name] = self._runs.get(host.name, 0) + 1
+
+    def host(self, host: Host, time: float) -> None:
+        """Write a host's role and sockets, if they have changed."""
+        event = HostSeen(
+            role=host.role,
+            name=host.name,
+            address=host.address,
+            sockets=host.sockets,
+            reason=host.reason,
+            corrected=host.reason == "corrected",
+            alias=host.alias,
+        )
+        if self._hosts.get(host) != event:
+            self._hosts[host] = event
+            self.note(event, host.name, time)
+
+    def guess(self, subject: str, value: str, reason: str, time: float) -> None:
+        """Write a conclusion about the whole system, such as its Lamport field, if it has changed."""
+        guess = Inferred(role=OUTSIDE, what=subject, value=value, reason=reason, corrected=reason == "corrected")
+        if self._guesses.get(subject) != guess and (value or subject in self._guesses or guess.corrected):
+            self._guesses[subject] = guess
+            self.note(guess, OUTSIDE, time)
+
+    def message(self, message: WireMessage, act: str = "", about_posts: Reading | None = None) -> None:
+        """Write the two events of one hop: its sending and its receipt. `about_posts` is from `Posts.follow`."""
+        sender = message.sender
+        receiver = message.receiver
+        cause = message.origin or message.request
+        is_traffic = message.pattern != "subscription"
+        stamp, stamp_field = self._stamp(message) if is_traffic else (0, "")
+        # The Lamport timestamp is the sender's own clock only if the sender wrote the message.
+        is_own = message.origin is None and sender.role not in ("broker", "proxy")
+        shared_fields: dict[str, Any] = {
+            "kind": self._kind(message) if is_traffic else message.kind,
+            "message": message.id,
+            "stamp": stamp,
+            "pattern": message.pattern,
+            "topic": message.topic,
+            "act": act,
+        }
+        self._sink(
+            Sent(
+                role=sender.role,
+                peer=receiver.name,
+                clock=stamp if is_own else 0,
+                size=message.size,
+                cause=cause.id if cause else "",
+                socket=message.sender_socket,
+                format=message.format,
+                payload=write_payload(message.displayed_value),
+                stamp_field=stamp_field,
+                request=message.request.id if message.request else "",
+                reading=self._reading(message, act) or about_posts,
+                forwarded=message.origin is not None,
+                **shared_fields,
+                **self._next_envelope(sender.name, message.time),
+            )
+        )
+        self._sink(
+            Received(
+                role=receiver.role,
+                peer=sender.name,
+                **shared_fields,
+                **self._next_envelope(receiver.name, message.time),
+            )
+        )
+
+    def _kind(self, message: WireMessage) -> str:
+        reply_kind = message.payload.kind if message.pattern == "reply" else ""
+        return reply_kind or self._meaning.kind(message) or message.kind or message.pattern
+
+    def _stamp(self, message: WireMessage) -> tuple[int, str]:
+        """Return the Lamport timestamp, and the keys that lead to it in what is shown of the message."""
+        clock = self._meaning.clock(message)
+        if clock is None or not isinstance(clock.value, int | float):
+            return 0, ""
+        path = ".".join(clock.path)
+        # With several frames, what is shown is a list of them, so the path must begin with the frame's index. A path
+        # into a leading frame has it already, as `#0`; the body is the last frame.
+        if message.leading:
+            path = path[1:] if path.startswith("#") else f"{len(message.leading)}.{path}"
+        return int(clock.value), path[:PATH_MAX]
+
+    def _reading(self, message: WireMessage, act: str) -> Reading | None:
+        """Return the time or the rank in a message, for a diagram."""
+        meaning = self._meaning
+        if act == "time":
+            if message.pattern == "reply" and meaning.is_refusal(message):
+                return Reading(refused=True)
+            time = meaning.time(message)
+            return None if time is None else Reading(time=time)
+        rank = meaning.rank(message) if act in ("rank", "heartbeat") and message.origin is None else None
+        return None if rank is None else Reading(rank=rank)
+
+    def _next_envelope(self, lane: str, time: float) -> dict[str, Any]:
+        """Return the lane, time and id of the next event. The time on a lane never goes back."""
+        self._event_count += 1
+        time = self._last_times[lane] = max(time, self._last_times.get(lane, 0.0))
+        return {"lane": lane, "time": time, "id": f"{lane}:tap{self._runs.get(lane, 0)}:{self._event_count}"}

@@ -1,0 +1,54 @@
+"""The result of a preliminary pass over a capture: two facts that are needed to read it, but aren't stated in its
+packets.
+
+One is the socket types of late connections, whose handshake came before the capture began. The other is which sockets
+belong to which program, where several programs share an address. `survey` fills in a `Layout`, and `Tap` reads it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from coreto.projects.tap.wire.network import Flow
+from coreto.projects.tap.wire.tcp import LateSocket
+
+
+class SocketId(NamedTuple):
+    """Identifies a socket on a shared address."""
+
+    machine: str
+    port: int
+    connection: int
+    """The number of its connection, or 0 if it listens."""
+
+
+@dataclass(eq=False, frozen=True, slots=True)
+class Program:
+    """A group of sockets on a shared IP address that seem to belong to the same program."""
+
+    label: str
+    """The type and port of its first socket, such as `REQ:33768`."""
+    addresses: tuple[str, ...]
+    """The address and port of its sockets, first of those that listen."""
+    name: str
+    """A name in its messages, or an empty string."""
+    began: float
+    """When it opened its first connection, in Unix seconds; 0 if the capture does not show its start."""
+    is_socket: bool
+    """Whether it may be only a part of a program."""
+
+
+@dataclass(slots=True)
+class Layout:
+    """The inferred socket types and programs of a capture. Empty if the capture includes every handshake and each
+    program has its own address."""
+
+    late: dict[Flow, LateSocket] = field(default_factory=dict)
+    machines: dict[str, str] = field(default_factory=dict)
+    """For each address that programs share, the address that identifies its machine: `::1` gives `127.0.0.1`."""
+    programs: dict[SocketId, Program] = field(default_factory=dict)
+
+
+def write_endpoint(address: str, port: int) -> str:
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

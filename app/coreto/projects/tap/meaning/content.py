@@ -1,0 +1,255 @@
+"""One captured message, and what can be read from it alone, without knowing the group's protocol.
+
+A decoded message is flattened into *leaves*, each a single value with the *path* of keys that leads to it:
+
+    {"service": "login", "data": {"user": "ana"}}   →   ("service",): "login"   and   ("data", "user"): "ana"
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import cached_property, lru_cache
+from typing import NamedTuple
+
+from coreto.projects.tap.formats.base import MapEntries
+from coreto.projects.tap.formats.payloads import FORMATS, TIME_MIN, Payload
+from coreto.projects.tap.meaning.words import says
+from coreto.projects.tap.message import WireMessage
+from coreto.wire.codec import UndecodableError
+
+LEAVES_MAX = 2_000
+DEPTH_MAX = 8
+TIME_SLACK_SECONDS = 2 * 24 * 3600
+"""A number is a timestamp if it is this close to the time of its message; this covers every time zone."""
+TIME_SCALES = (1, 1e3, 1e6, 1e9)
+"""Units per second: Python counts seconds, JavaScript and Java milliseconds, and Go nanoseconds."""
+TIME_LETTERS_MAX = 48
+SPLIT_LETTERS_MAX = 2_000
+"""A longer text is not searched for the names in it."""
+
+_TIME_TEXT = re.compile(r"\d{1,2}:\d\d|\d{4}-\d\d-\d\d|\d\d/\d\d/\d\d")
+_UNIX_TEXT = re.compile(r"\d{10,19}(\.\d+)?")
+_IDENTIFIER = re.compile(r"[0-9a-f]{8}-?[0-9a-f]{4}[0-9a-f-]{4,24}", re.IGNORECASE)
+_SEPARATOR = re.compile(r"""[\s,;:|=()\[\]{}"']+""")
+
+Path = tuple[str, ...]
+
+
+class Leaf(NamedTuple):
+    """A single value in a message, or an empty list or map."""
+
+    path: Path
+    """The keys that lead to it. In a frame before the last, the first key is `#` and the place of the frame."""
+    value: object
+    is_listed: bool
+    """Whether it is inside a list."""
+
+    @property
+    def key(self) -> str:
+        return self.path[-1] if self.path else ""
+
+
+class Content:
+    """The values of a message. Every hop of a message has the same content."""
+
+    def __init__(self, wire: WireMessage) -> None:
+        leaves: list[Leaf] = []
+        for index, part in enumerate(wire.leading):
+            _collect_leaves(fields_of(part), (f"#{index}",), False, leaves, is_top=True)
+        _collect_leaves(fields_of(wire.payload), (), False, leaves, is_top=True)
+        leaves.sort(key=lambda leaf: len(leaf.path))
+        self.leaves = leaves
+        """The outermost first."""
+        self.fields = {leaf.path: leaf.value for leaf in leaves if not leaf.is_listed}
+        self.times = [leaf for leaf in leaves if _is_time(leaf.value, wire.time)]
+        self.texts = [leaf.value for leaf in leaves if type(leaf.value) is str and leaf.value]
+        self.counters = [leaf for leaf in leaves if not leaf.is_listed and is_counter(leaf.value)]
+        """The values that could be a logical clock."""
+        self.structure = frozenset(leaf.path for leaf in leaves if not leaf.is_listed and _is_set(leaf))
+        """The paths of the fields that have a value, outside lists. Messages of one type usually have the same
+        structure."""
+        self.reading: tuple[int, object] | None = None
+        """A cache for `Meaning`: the number of its inference, and what it then concluded about this message."""
+
+    @cached_property
+    def names(self) -> list[Leaf]:
+        """The texts outside lists that are neither a time nor a random identifier."""
+        return [
+            leaf
+            for leaf in self.leaves
+            if type(leaf.value) is str
+            and leaf.value
+            and not leaf.is_listed
+            and leaf not in self.times
+            and not is_identifier(leaf.value)
+        ]
+
+    @cached_property
+    def tokens(self) -> frozenset[str]:
+        """The texts, the words in them, and the keys: wherever a name can stand."""
+        words = (word for text in self.texts for word in words_in(text))
+        return frozenset((*self.texts, *words, *(key for leaf in self.leaves for key in leaf.path)))
+
+
+class Message:
+    """The checker rules' view of a `WireMessage`, with hosts identified by name. Each hop is a separate `Message`."""
+
+    __slots__ = ("author", "body", "number", "receiver", "sender", "time", "wire")
+
+    def __init__(self, wire: WireMessage) -> None:
+        self.wire = wire
+        self.number: int = wire.number
+        self.time: float = wire.time
+        self.sender: str = wire.sender.name
+        self.receiver: str = wire.receiver.name
+        self.author: str = wire.author.name
+        self.body: bytes = wire.body
+
+    @property
+    def pattern(self) -> str:
+        return self.wire.pattern
+
+    @property
+    def content(self) -> Content:
+        return content_of(self.wire)
+
+    @property
+    def leaves(self) -> list[Leaf]:
+        return self.content.leaves
+
+    @property
+    def texts(self) -> list[str]:
+        return self.content.texts
+
+    @property
+    def is_transparent(self) -> bool:
+        """Whether all of the content has been decoded, so that what is not in `leaves` is not in the message."""
+        leaves = self.leaves
+        is_decoded = all(part.codec is not None or part.format == "empty" for part in self.wire.parts)
+        # A body that is only one value or a sentence may encode further fields in a way that Coreto does not know.
+        has_fields = any(leaf.path for leaf in leaves)
+        is_opaque = any(isinstance(leaf.value, bytes | dict | list) and leaf.value for leaf in leaves)
+        return is_decoded and has_fields and len(leaves) < LEAVES_MAX and not is_opaque
+
+    def may_be_time(self, leaf: Leaf) -> bool:
+        """Whether a value could be a timestamp, however it is written."""
+        value = leaf.value
+        if not value or isinstance(value, bool):
+            return False
+        if leaf in self.content.times or any(says("timestamp", key) for key in leaf.path):
+            return True
+        return value >= TIME_MIN if isinstance(value, int) else not isinstance(value, str)
+
+    def value_of(self, *path: str) -> object:
+        """Return the value under these keys, or None."""
+        value: object = self.wire.value
+        for key in path:
+            value = value.get(key) if isinstance(value, dict) else None
+        return value
+
+    def contains(self, text: str) -> bool:
+        raw = text.encode("utf-8", "replace")
+        return any(raw in frame for frame in self.wire.frames) or text in self.texts
+
+
+def content_of(wire: WireMessage) -> Content:
+    """Return the content of a message. It is computed once, and kept in the payload that all its hops share."""
+    payload = wire.payload
+    if payload.content is None:
+        payload.content = Content(first_hop(wire))
+    content: Content = payload.content
+    return content
+
+
+def first_hop(wire: WireMessage) -> WireMessage:
+    while wire.origin is not None:
+        wire = wire.origin
+    return wire
+
+
+def fields_of(part: Payload) -> object:
+    """Return the value of a frame. If that is one string, split it as plain text: `"login|ana"` in MessagePack is a
+    list too."""
+    value = part.value
+    if type(value) is str and value:
+        # A clock in a frame of its own, such as `b"17"`. Up to 19 digits fit into 64 bits.
+        if value.isascii() and value.isdigit() and len(value) < 20:
+            return int(value)
+        if part.format != "text":
+            with suppress(UndecodableError):
+                return FORMATS["text"].decode(value.encode("utf-8", "replace"))
+    return value
+
+
+def scale_of(number: float, now: float) -> float | None:
+    """Return the units per second of a number that is a time near `now`, or None if it is not."""
+    return next((scale for scale in TIME_SCALES if abs(number / scale - now) < TIME_SLACK_SECONDS), None)
+
+
+def seconds_of(value: object, now: float) -> float | None:
+    """Return a timestamp in Unix seconds; None if it has no date. Without a zone, it is taken as UTC."""
+    if isinstance(value, str) and _UNIX_TEXT.fullmatch(value):
+        value = float(value)
+    if isinstance(value, str):
+        with suppress(ValueError, OverflowError):
+            moment = datetime.fromisoformat(value)
+            return (moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp()
+    scale = scale_of(value, now) if isinstance(value, int | float) else None
+    return value / scale if scale and isinstance(value, int | float) else None
+
+
+def is_identifier(text: str) -> bool:
+    # A UUID, or 16 hexadecimal digits and more.
+    return len(text) >= 16 and bool(_IDENTIFIER.fullmatch(text))
+
+
+def is_counter(value: object) -> bool:
+    """Whether a value could be a logical clock: a whole number that is too small to be a time."""
+    return (type(value) is int or (type(value) is float and value.is_integer())) and 0 <= value < TIME_MIN
+
+
+def words_in(text: str) -> list[str]:
+    return _SEPARATOR.split(text) if len(text) <= SPLIT_LETTERS_MAX else []
+
+
+def _is_set(leaf: Leaf) -> bool:
+    """Whether a field is in use. An empty string is not, except under a number: an empty Protobuf message without a
+    schema reads as one, and may be the member of a `oneof`."""
+    return leaf.value is not None and (leaf.value != "" or leaf.key.isdigit())
+
+
+def _is_time(value: object, now: float) -> bool:
+    if type(value) is str:
+        # The shortest time is one like `9:30`.
+        if len(value) > TIME_LETTERS_MAX or len(value) < 4:
+            return False
+        return scale_of(float(value), now) is not None if _UNIX_TEXT.fullmatch(value) else _is_time_text(value)
+    is_large = (type(value) is int or type(value) is float) and TIME_MIN <= value < 1e20
+    return is_large and scale_of(value, now) is not None  # type: ignore[arg-type]
+
+
+@lru_cache(maxsize=1024)
+def _is_time_text(text: str) -> bool:
+    """Whether a text is a time, and not a chat message that mentions one. A time has few letters: at most the names of
+    a day, a month and a zone."""
+    # `Mon Jan 5 12:00:01 UTC 2026` has 9 letters, and `12:00 PM` has 2; `chego às 12:00` has too many.
+    return bool(_TIME_TEXT.search(text)) and sum(map(str.isalpha, text)) <= (9 if text.count(":") > 1 else 3)
+
+
+def _collect_leaves(value: object, path: Path, is_listed: bool, leaves: list[Leaf], *, is_top: bool = False) -> None:
+    """Append the leaves of `value` to `leaves`. The elements of a list all get the key `[]`, unless the list is the
+    whole frame (`is_top`)."""
+    if len(leaves) >= LEAVES_MAX:
+        return
+    if not isinstance(value, dict | list | tuple) or not value or len(path) >= DEPTH_MAX:
+        leaves.append(Leaf(path, value, is_listed))
+    elif isinstance(value, dict | MapEntries):
+        for key, inner in value.items():
+            name = key.decode("utf-8", "replace") if type(key) is bytes else str(key)
+            _collect_leaves(inner, (*path, name), is_listed, leaves)
+    else:
+        # A message that is one array has fields by position, as the C# and Rust libraries write them.
+        for index, inner in enumerate(value[:LEAVES_MAX]):
+            _collect_leaves(inner, (*path, str(index) if is_top else "[]"), is_listed or not is_top, leaves)

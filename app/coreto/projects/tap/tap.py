@@ -1,0 +1,489 @@
+"""The tap: turns captured packets of any ZeroMQ system into messages, roles and findings.
+
+This file joins the steps. Each calls the next, and `Conversations` calls back the `on_…` methods of `Tap`:
+
+    bytes → PacketReader → Network → Connections → Conversations → Tap.on_message
+            packets        segments  frames        messages
+
+A `Tap` is fed from one thread at a time.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict, deque
+from collections.abc import Callable, Hashable, Mapping
+
+from coreto.journal.event import Event
+from coreto.journal.events import CoordinatorNamed, Found, Logged, RoleEnded, RoleStarted
+from coreto.journal.finding_sentences import describe_finding, describe_fix
+from coreto.journal.sink import Sink
+from coreto.projects.tap.chat_message_paths import Posts
+from coreto.projects.tap.conversations import Conversations, Direction
+from coreto.projects.tap.corrections import Corrections
+from coreto.projects.tap.coverage import count_examined, describe_unexamined
+from coreto.projects.tap.crash_logs import SEARCHED_LINES, with_error
+from coreto.projects.tap.findings.dispatcher import Watchers
+from coreto.projects.tap.findings.listing import Findings, Key
+from coreto.projects.tap.findings.lookups import LookupWatcher
+from coreto.projects.tap.formats.census import FormatCounts
+from coreto.projects.tap.formats.protobuf import Protobuf
+from coreto.projects.tap.formats.schema import Schema
+from coreto.projects.tap.hosts import Hosts
+from coreto.projects.tap.journaling import OUTSIDE, JournalWriter
+from coreto.projects.tap.layout import Layout
+from coreto.projects.tap.meaning.lamport import LamportField
+from coreto.projects.tap.meaning.reading import Meaning
+from coreto.projects.tap.message import Host, WireMessage
+from coreto.projects.tap.summary import (
+    AnnouncementSummary,
+    FindingSummary,
+    HostSummary,
+    Summary,
+    describe_capture_error,
+    describe_unread,
+)
+from coreto.projects.tap.survey.sharing import SharedAddresses
+from coreto.projects.tap.wire.dns import read_lookup
+from coreto.projects.tap.wire.network import Flow, Network, write_address
+from coreto.projects.tap.wire.packets import PacketReader
+from coreto.projects.tap.wire.tcp import Connections, Stream, connection_error
+from coreto.texts import _
+
+CHECK_SECONDS = 0.5
+"""Seconds of the capture between two checks for what has not happened."""
+EAGER_HOSTS = 40
+"""With more hosts than this, roles are inferred only at each check, and not with each new connection."""
+LINE_CHARACTERS_MAX = 2000
+LAST_LINES = 10
+
+
+class Tap:
+    """Reads the packets of one system.
+
+    If Coreto runs the system in containers, a `Tap` is also the `Observer` of `compose.watch`, and learns of their
+    names, starts, log lines and exits.
+    """
+
+    def __init__(
+        self,
+        sink: Sink | None = None,
+        on_message: Callable[[WireMessage], None] | None = None,
+        names: Mapping[str, str] | None = None,
+        protos: Schema | None = None,
+        corrections: Corrections | None = None,
+        *,
+        after: Tap | None = None,
+        layout: Layout | None = None,
+        has_direct: bool = True,
+    ) -> None:
+        """`sink` gets the events of a journal, and `on_message` each message. `names` has host names by address.
+
+        `after` is a tap that has read the beginning of the same capture (the preview in `files`). This tap takes over
+        its hosts and conclusions, so that they hold from the first message on. Only a preview has a `layout`.
+
+        `has_direct` is false if the system's assignment has no direct messages.
+        """
+        self.messages = 0
+        self._corrections = corrections = corrections or Corrections()
+        self._hosts: Hosts = after._hosts if after else Hosts(corrections, layout or Layout())
+        self._lamport: LamportField = after._lamport if after else LamportField(corrections.lamport)
+        self.meaning: Meaning = (
+            after.meaning if after else Meaning(self._hosts, self._lamport, corrections, has_direct=has_direct)
+        )
+        if after:
+            self.meaning.infer(is_last=True)
+            self._hosts.rewind()
+            self._lamport.infer()
+            self._lamport.skip = self._lamport.offered  # the same messages come again, and must not count twice
+            self._lamport.offered = 0
+        self._journal = JournalWriter(sink, self.meaning) if sink else None
+        self._on_message = on_message
+        self._problems = list(protos.problems) if protos else []
+        self._unread: Counter[str] = Counter()
+        self._conversations = Conversations(self._hosts, Protobuf(protos), corrections.format, self, self._packet_time)
+        self._connections = Connections(self._conversations, self._hosts.layout.late.get)
+        self._network = Network(self._connections.on_segment, self._on_lookup, self._unread)
+        self._sources: dict[Hashable, PacketReader] = {}
+        self._findings = Findings(self._on_finding)
+        self._watchers = Watchers(self._findings, self._hosts, self._has_unread, self.meaning)
+        self._posts = Posts(self.meaning, self._watchers.replicas.on_accepted)
+        self._is_preview = layout is not None
+        self._dead_coordinators: set[Host] = set()
+        """In a capture: the coordinators whose end the journal has, and that have not come back."""
+        self._formats = FormatCounts()
+        self._log_lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=SEARCHED_LINES))
+        self._start_times: dict[str, float] = {}
+        self._lookups = LookupWatcher(self._findings, self._hosts)
+        self.sharing = SharedAddresses()
+        self._hosts_with_unread: set[Host] | None = None
+        """The cache of `_has_unread`; each check clears it."""
+        self._stamped_count = 0
+        """The number of messages in which a Lamport timestamp was found."""
+        self._first_start = 0.0
+        self._last_check_at = 0.0
+        self._now = 0.0
+        self._is_over = False
+        for address, name in (names or {}).items():
+            self._hosts.name(address, name)
+
+    # Input.
+
+    def feed(self, data: bytes, source: Hashable = 0) -> None:
+        """Read the next bytes of a pcap or pcapng stream. Each stream has its own `source`."""
+        if source not in self._sources:
+            self._sources[source] = PacketReader(self._network.on_packet, self._on_name)
+        self._sources[source].feed(data)
+
+    def name(self, address: str, name: str) -> None:
+        """Say which host has an address from now on."""
+        self._hosts.name(address, name, now=max(self._now, self._network.now))
+
+    def tick(self, now: float) -> None:
+        """Report what is overdue at `now`, in Unix seconds, such as a reply. It is called even while no packet
+        arrives."""
+        if not self._is_over:
+            self._check(now)
+
+    def started(self, name: str, time: float) -> None:
+        """Note the start of a container."""
+        host = self._hosts.by_name(name)
+        self._findings.is_live = self._hosts.is_live = True
+        self._start_times[name] = time
+        self._first_start = self._first_start or time
+        self._update_roles(time)
+        if host.is_down:
+            host.is_down = False
+            self._write_event(RoleStarted(role=OUTSIDE, name=name), OUTSIDE, time)
+
+    def logged(self, name: str, text: str, time: float) -> None:
+        """Note a line of a container's output."""
+        host = self._hosts.by_name(name)
+        text = text[:LINE_CHARACTERS_MAX].encode("utf-8", "replace").decode()
+        self._log_lines[host].append(text)
+        self._write_event(Logged(role=host.role, name=name, text=text), name, time)
+        self._lookups.on_line(host, text, time)
+
+    def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None:
+        """Note the end of a container; `killed`: on purpose."""
+        host = self._hosts.by_name(name)
+        host.is_down = True
+        host.ended = max(host.ended, time)
+        self._first_start = self._first_start or time
+        self._hosts.record_exit(host, self._start_times.get(name, time), time)
+        self._watchers.coordinators.on_exit(host)
+        detail = ""
+        if killed:
+            reason = "killed"
+        elif status:
+            reason = "crashed"
+            detail = f"exit status {status}"
+        else:
+            reason = "exited"
+        self._write_event(RoleEnded(role=OUTSIDE, name=name, reason=reason, detail=detail), OUTSIDE, time)
+        if not killed:
+            self._now = max(self._now, time)
+            log = list(self._log_lines[host])
+            lines = with_error(log, LAST_LINES) if status else log[-LAST_LINES:]
+            self._findings.add(Key("exited", (host,), str(status)), time, lines=tuple(lines), status=status)
+            self._findings.report()
+
+    def finish(self) -> None:
+        """End the input."""
+        if not self._is_over:
+            for packets in self._sources.values():
+                packets.finish()
+            self._conversations.finish()
+            self._is_over = True
+            self._check(max(self._now, self._network.now))
+
+    # Output.
+
+    @property
+    def is_late(self) -> bool:
+        """Whether some connections are older than the capture, look like ZeroMQ, and need a survey to be read."""
+        return self._connections.may_resume
+
+    @property
+    def is_damaged(self) -> bool:
+        """Whether the rest of the input cannot be read."""
+        return any(packets.error for packets in self._sources.values())
+
+    @property
+    def packet_time(self) -> float:
+        """The time of the latest packet, or 0 before the first."""
+        return self._network.now
+
+    @property
+    def connection_count(self) -> int:
+        return self._watchers.connecting.connection_count
+
+    @property
+    def layout(self) -> Layout:
+        return self._hosts.layout
+
+    def hosts(self) -> list[HostSummary]:
+        self._update_roles(self._now)
+        return [_host_summary(host) for host in self._hosts.all]
+
+    def summary(self) -> Summary:
+        self._lamport.infer()
+        self._update_roles(self._now)
+        unread = self._unread + self._connections.unread(is_over=self._is_over)
+        announcements = [
+            AnnouncementSummary(announcement.time, announcement.sender.name, announcement.name, announcement.message)
+            for announcement in self._watchers.coordinators.announcements
+        ]
+        began = self._network.began or self._first_start
+        counts = count_examined(self._watchers, self._stamped_count, len(announcements))
+        unanswered = self._conversations.open_requests.values() if self._is_over else ()
+        awaited_requests = [
+            request for request, direction in unanswered if self._watchers.requesting.is_awaited(request, direction)
+        ]
+        has_coordinator = announcements and not self._watchers.coordinators.dead_coordinator(self._now)
+        return Summary(
+            messages=self.messages,
+            packets=sum(packets.count for packets in self._sources.values()),
+            began=began,
+            seconds=round(max(self._network.now - began, 0.0), 6),
+            formats=self._formats.names,
+            lamport=self._lamport.field,
+            lamport_fields=self._lamport.fields,
+            lamport_reason=self._lamport_reason(),
+            coordinator=announcements[-1].coordinator if has_coordinator else None,
+            hosts=[_host_summary(host) for host in self._hosts.all],
+            announcements=announcements,
+            findings=[_finding_summary(event) for event in self._findings.current()],
+            unread=dict(unread),
+            problems=self._all_problems(unread),
+            examined=counts,
+            unexamined=describe_unexamined(counts, self._watchers, self._hosts, awaited_requests, began, self._now),
+        )
+
+    # What the conversations report.
+
+    def on_message(self, message: WireMessage, direction: Direction) -> None:
+        if message.pattern != "subscription":
+            self.messages += 1
+            self._hosts.count(message)
+            self.meaning.add(message)
+            if message.origin is None:
+                self._on_own_message(message, direction)
+            self._watchers.on_message(message, direction)
+        elif not message.sender.has_subscribed:
+            message.sender.has_subscribed = self._hosts.is_stale = True
+        if self._hosts.is_stale and len(self._hosts.all) <= EAGER_HOSTS:
+            self._update_roles(message.time)
+        if message.pattern == "subscription":
+            self._watchers.on_subscription(message, direction)
+            if self._journal:
+                self._journal.message(message)
+        elif not self._is_preview:  # a preview's findings are not used, and the purposes take time to infer
+            act = self.meaning.act(message)
+            about_posts = self._posts.follow(message, act)
+            if self._journal:
+                self._journal.message(message, act, about_posts)
+        if message.pattern == "publication" and message.origin is None and self.meaning.is_on_election_topic(message):
+            self._on_election_topic(message)
+        if self._on_message:
+            self._on_message(message)
+        if abs(message.time - self._last_check_at) >= CHECK_SECONDS:
+            self._check(message.time)
+
+    def on_connection(self, direction: Direction) -> None:
+        self._watchers.on_connection(direction)
+        self.sharing.on_connection(direction)
+        for host in (direction.sender, direction.receiver):
+            # It has sent before, and this is its only connection: it has probably started again.
+            if self._journal and host.connections <= 1 and host.sent:
+                self._journal.restart(host)
+            if host in self._dead_coordinators:
+                self._dead_coordinators.remove(host)
+                self._write_event(RoleStarted(role=OUTSIDE, name=host.name), OUTSIDE, self._connections.now)
+        if self._journal and len(self._hosts.all) <= EAGER_HOSTS:
+            self._update_roles(self._connections.now)
+
+    def on_closed(self, direction: Direction) -> None:
+        self.sharing.on_closed(direction)
+        self._watchers.on_closed(direction, self._connections.now)
+
+    def on_broken_off(self, client_stream: Stream) -> None:
+        self.sharing.on_attempt(client_stream.flow)
+        self._watchers.connecting.on_broken_off(client_stream, self._connections.now)
+
+    def on_refused(self, flow: Flow) -> None:
+        self._watchers.connecting.on_refused(flow, self._connections.now)
+
+    def _on_own_message(self, message: WireMessage, direction: Direction) -> None:
+        """Take a message that its sender wrote itself: read its Lamport timestamp, and report one that is too low.
+
+        It is too low if it is below the sender's last on this connection, or below that of a message that it had read.
+        """
+        payload = message.payload
+        self._formats.add(payload)
+        # A message that the sender has certainly read: the request that it answers, or the last reply on its REQ
+        # socket.
+        read_before = message.request.payload if message.request else direction.last_reply
+        if message.sender.role in ("broker", "proxy"):  # it may wrap the values of others in messages of its own
+            found_stamp = self._lamport.read(payload)
+            payload.stamp = found_stamp.value if found_stamp else 0
+            return
+        self._lamport.add(message.sender, payload, read_before)
+        found_stamp = self._lamport.read(payload)
+        if found_stamp and found_stamp.value:
+            stamp = payload.stamp = found_stamp.value
+            self._stamped_count += 1
+            sent_before = direction.last_stamped
+            direction.last_stamped = payload
+            if sent_before and sent_before.stamp > stamp and self._lamport.is_above(sent_before, payload, found_stamp):
+                self._watchers.on_lower_stamp("clock_fell", message, sent_before.stamp, stamp)
+            elif (
+                read_before and read_before.stamp > stamp and self._lamport.is_above(read_before, payload, found_stamp)
+            ):
+                self._watchers.on_lower_stamp("clock_ignored", message, read_before.stamp, stamp)
+
+    def _on_election_topic(self, message: WireMessage) -> None:
+        if (announcement := self._watchers.coordinators.on_election_topic(message)) is None:
+            return
+        event = CoordinatorNamed(
+            role=message.sender.role,
+            name=message.sender.name,
+            coordinator=announcement.name,
+            how=announcement.how,
+            topic=message.topic,
+            message=message.id,
+        )
+        self._write_event(event, message.sender.name, message.time)
+
+    # Names.
+
+    def _on_name(self, address: str, name: str) -> None:
+        self._hosts.name(address, name, is_hint=True)
+
+    def _on_lookup(self, time: float, client_address: bytes, data: bytes) -> None:
+        if (lookup := read_lookup(data)) is not None:
+            if len(lookup.addresses) == 1:
+                self._on_name(write_address(lookup.addresses[0]), lookup.name)
+            self._lookups.on_lookup(write_address(client_address), lookup, time)
+
+    # Inference.
+
+    def _packet_time(self) -> float:
+        return self._connections.now
+
+    def _check(self, now: float) -> None:
+        """Bring the inferences up to date, and let the watchers look for what has not happened by `now`."""
+        self._last_check_at = now
+        self._now = max(self._now, now)
+        self._hosts_with_unread = None
+        if self._is_over:
+            self._lamport.infer()
+        self._update_roles(now)
+        self._watchers.check(
+            now,
+            self._conversations.open_requests.values(),
+            self._connections.unanswered.values(),
+            is_over=self._is_over,
+        )
+        dead_host = None if self._hosts.is_live else self._watchers.coordinators.dead_coordinator(now)
+        if dead_host and dead_host not in self._dead_coordinators:
+            # No engine reports the exit here, and without this event the web interface would go on naming it.
+            self._dead_coordinators.add(dead_host)
+            self._write_event(RoleEnded(role=OUTSIDE, name=dead_host.name, reason="exited"), OUTSIDE, dead_host.ended)
+        if self._journal:
+            self._journal.guess("lamport", self._lamport.field or "", self._lamport_reason(), now)
+            reason = "corrected" if self._corrections.format else "decoded"
+            self._journal.guess("format", ", ".join(sorted(self._formats.names)), reason, now)
+
+    def _update_roles(self, time: float) -> None:
+        if self._hosts.is_stale:
+            self._hosts.infer()
+            self.meaning.note_roles()
+            if self._journal:
+                for host in self._hosts.all:
+                    self._journal.host(host, time)
+
+    def _has_unread(self, host: Host) -> bool:
+        """Whether a host has a connection that could not be read. Then a missing message proves nothing."""
+        if self._hosts_with_unread is None:
+            # `midstream` is a connection that began before the capture and was not read. Once the late ZeroMQ
+            # connections are read, or if there are none, it belongs to another program, such as a browser, and hides no
+            # message.
+            are_old_connections_read = self._hosts.layout.late or not self.is_late
+            harmless_errors = ("", "other", "midstream") if are_old_connections_read else ("", "other")
+            streams = [
+                stream for stream in self._connections.streams() if connection_error(stream) not in harmless_errors
+            ]
+            ends = [end for stream in streams for end in (stream.flow.source, stream.flow.target)]
+            self._hosts_with_unread = {
+                known_host for end in ends if (known_host := self._hosts.by_address(write_address(end)))
+            }
+            if any(self._hosts.is_shared(write_address(end)) for end in ends):
+                self._hosts_with_unread |= {other for other in self._hosts.all if other.is_socket or other.addresses}
+        return host in self._hosts_with_unread
+
+    def _lamport_reason(self) -> str:
+        return "unread" if self._lamport.reason == "none" and self._formats.is_unread else self._lamport.reason
+
+    def _all_problems(self, unread: Counter[str]) -> list[str]:
+        problems = [describe_capture_error(packets) for packets in self._sources.values() if packets.error]
+        if problems:  # the damage explains why messages are unfinished
+            unread = unread - Counter(unfinished=unread["unfinished"])
+        problems += [*describe_unread(unread), *self._formats.problems(), *self._problems]
+        if self._findings.left_out:
+            problems.append(_("Additional findings not shown: {count}.", count=len(self._findings.left_out)))
+        for earlier, later in self._watchers.coordinators.undecided():
+            problems.append(
+                _(
+                    "{earlier} announced itself as coordinator, and then {later} did. The traffic does not show "
+                    "whether {earlier} stepped down.",
+                    earlier=earlier,
+                    later=later,
+                )
+            )
+        if self._is_over and self.messages:
+            for name in self._hosts.unused_corrections():
+                problems.append(_("check.toml gives a role to {name}, but there is no such host.", name=name))
+            if self._lamport.field and not self._lamport.was_found:
+                sentence = _(
+                    "check.toml says the Lamport timestamp is in the field {name}, but no message has that field.",
+                    name=self._lamport.field,
+                )
+                problems.append(sentence)
+        return problems
+
+    def _on_finding(self, event: Found) -> None:
+        self._write_event(event, OUTSIDE, max(self._now, self._connections.now))
+
+    def _write_event(self, event: Event, lane: str, time: float) -> None:
+        if self._journal:
+            self._journal.note(event, lane, time)
+
+
+def _host_summary(host: Host) -> HostSummary:
+    is_corrected = host.reason == "corrected"
+    return HostSummary(
+        host.address,
+        host.name,
+        host.role,
+        host.reason,
+        is_corrected,
+        host.sockets,
+        host.alias,
+        host.sent,
+        host.received,
+    )
+
+
+def _finding_summary(event: Found) -> FindingSummary:
+    text = describe_finding(event)
+    return FindingSummary(
+        event.finding,
+        text,
+        event.at,
+        event.names,
+        event.count,
+        event.message,
+        event.inferred,
+        event.lines,
+        describe_fix(event),
+    )

@@ -1,1 +1,0 @@
-"""REPL input and output, in full-terminal or plain line mode."""

@@ -1,1 +1,0 @@
-"""The REPL for `coreto tap`."""

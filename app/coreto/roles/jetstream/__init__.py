@@ -1,0 +1,1 @@
+"""Keeps a server's log in NATS JetStream (docs/en/jetstream.md). Start with `api`."""

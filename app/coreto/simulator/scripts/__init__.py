@@ -1,0 +1,1 @@
+"""Protocol scripts, whose commands control each delivery and each crash. Start with `script`."""

@@ -1,0 +1,98 @@
+"""The votes of a class on one card, and the votes of a whole lesson as a table.
+
+A voter is a random name chosen by the browser, so one computer can invent many. A computer cannot choose its IP
+address, but a whole class may share one, so each address gets a limited number of votes. When a card reaches its vote
+limit, the address with the most votes gives up a slot to one with fewer. The teacher sees the highest number of votes
+from a single address, and can choose to count one vote per address.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING, NamedTuple
+
+from coreto.output.spreadsheet import table_csv
+from coreto.texts import _
+from coreto.web.server.connection_limit import HOST_CONNECTIONS_MAX
+
+if TYPE_CHECKING:
+    from coreto.teaching.lesson import Lesson
+
+VOTERS_MAX = 500
+"""Maximum votes on one card."""
+ADDRESS_VOTERS_MAX = HOST_CONNECTIONS_MAX
+"""Maximum votes on one card from one address: as many as it can have phones."""
+
+
+class _Vote(NamedTuple):
+    address: str
+    choice: int
+
+
+class Votes:
+    """The students' votes on one lesson card."""
+
+    def __init__(self) -> None:
+        self._votes: dict[str, _Vote] = {}
+        """The vote of each voter; the latest vote is last."""
+        self.is_closed = False
+        """Whether the card's experiment has started, so that a voter could see its outcome."""
+
+    def cast(self, voter: str, address: str, choice: int) -> bool:
+        """Count a vote, instead of the voter's earlier one. Return False if there is no room for it."""
+        if self._votes.pop(voter, None) is None:
+            counts = self._count_by_address()
+            if counts[address] >= ADDRESS_VOTERS_MAX:
+                return False
+            if len(self._votes) >= VOTERS_MAX:
+                ((busiest_address, busiest_count),) = counts.most_common(1)
+                if busiest_count <= counts[address] + 1:  # the exchange would make the shares no more even
+                    return False
+                busiest_voters = [name for name, vote in self._votes.items() if vote.address == busiest_address]
+                del self._votes[busiest_voters[-1]]
+        self._votes[voter] = _Vote(address, choice)
+        return True
+
+    def counts(self, choice_count: int, *, is_one_each: bool) -> list[int]:
+        """Return the votes for each choice. With `is_one_each`, only the latest vote from each address counts."""
+        votes = list(self._votes.values())
+        if is_one_each:
+            votes = list({vote.address: vote for vote in votes}.values())
+        counts = Counter(vote.choice for vote in votes)
+        return [counts[choice] for choice in range(choice_count)]
+
+    @property
+    def most_from_one(self) -> int:
+        """The largest number of votes from one address."""
+        return max(self._count_by_address().values(), default=0)
+
+    def _count_by_address(self) -> Counter[str]:
+        return Counter(vote.address for vote in self._votes.values())
+
+
+def votes_csv(lesson: Lesson, votes: Mapping[int, Votes], lang: str) -> str:
+    """Return a row for each choice of each card with a vote, as CSV for a spreadsheet in the active language."""
+    text = table_csv(_rows(lesson, votes), excel=lang == "pt")
+    return "\ufeff" + text.removeprefix("\ufeff")  # without this mark, Excel misreads accents
+
+
+def _rows(lesson: Lesson, votes: Mapping[int, Votes]) -> Iterator[list[str | float]]:
+    from coreto.teaching.lesson import LETTERS
+
+    yield [_("lesson"), _("card"), _("question"), _("choice"), _("is right"), _("votes"), _("votes, one per address")]
+    for card_index, card in enumerate(lesson.cards):
+        card_votes = votes.get(card_index, Votes())
+        all_counts = card_votes.counts(len(card.choices), is_one_each=False)
+        counts_per_address = card_votes.counts(len(card.choices), is_one_each=True)
+        for choice_index, choice in enumerate(card.choices):
+            # With its letter in front, a choice such as 1/2 or 10:00 does not become a date.
+            choice_cells = f"{LETTERS[choice_index]}: {choice}", int(choice_index == card.answer)
+            yield [
+                lesson.title,
+                card_index + 1,
+                card.sentence,
+                *choice_cells,
+                all_counts[choice_index],
+                counts_per_address[choice_index],
+            ]

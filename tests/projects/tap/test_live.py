@@ -1,0 +1,123 @@
+"""The findings for parts 4 and 5, in a file and in a stream that is read as it arrives."""
+
+import zlib
+
+from coreto.journal.events import Found, RoleEnded
+from coreto.projects.tap import live
+from coreto.projects.tap.corrections import Corrections
+from coreto.projects.tap.files import read_capture
+from coreto.projects.tap.formats.schema import Schema
+from coreto.projects.tap.live import LiveTap
+from coreto.projects.tap.survey import sharing
+from tests.projects.tap.systems import NAMES
+from tests.support.captures import BEGAN, REFERENCE, SERVERS, System, pcap
+
+HEADER_BYTES = 24
+
+
+def elected(*, replicates=True):
+    system = System(replicates=replicates).chat()
+    system.announce("beta")
+    return system.chat(5)
+
+
+def without_coordinator():
+    system = elected()
+    system.kill("beta")
+    return system
+
+
+def summary_of(system, tmp_path):
+    (tmp_path / "run.pcap").write_bytes(pcap(system.wire.packets))
+    return read_capture(tmp_path / "run.pcap", names=NAMES).summary()
+
+
+def codes(summary):
+    return [(finding.code, *finding.names) for finding in summary.findings]
+
+
+def test_dead_coordinator_is_not_named_and_is_reported_only_if_nobody_replaces_it(tmp_path):
+    system = without_coordinator().chat(40)
+    early = summary_of(system, tmp_path)
+    assert (early.coordinator, codes(early)) == (None, [("gone", "beta")])
+    assert codes(summary_of(system.chat(50), tmp_path)) == [("gone", "beta"), ("no_coordinator", "beta")]
+    system.announce("alfa")
+    late = summary_of(system.chat(5), tmp_path)
+    assert (late.coordinator, codes(late)) == ("alfa", [("gone", "beta")])
+
+
+def test_programs_that_are_stopped_one_by_one_keep_their_coordinator(tmp_path):
+    system = without_coordinator()
+    system.wire.wait(2)
+    system.kill("alfa")
+    assert summary_of(system, tmp_path).coordinator == "beta"
+
+
+def test_messages_that_reach_no_other_server_are_reported(tmp_path):
+    summary = summary_of(elected(replicates=False).chat(90), tmp_path)
+    assert sorted(codes(summary)) == [("not_copied", "alfa"), ("not_copied", "beta")]
+    assert f": {summary.findings[0].count}. The first is “oi”." in summary.findings[0].text
+
+
+def test_late_copy_withdraws_the_finding(tmp_path):
+    system = System()
+    system.request("ana", "alfa", "publish", "bom dia a todos")
+    for _second in range(20):
+        system.wire.wait(1)
+        for name in SERVERS:
+            system.ask_reference(name, "heartbeat")
+    assert codes(summary_of(system, tmp_path)) == [("not_copied", "beta")]
+    system.publish("alfa", b"servers", op="replicate", text="bom dia a todos")
+    assert codes(summary_of(system, tmp_path)) == []
+
+
+def test_copies_in_binary_data_are_not_reported_as_missing(tmp_path):
+    system = elected(replicates=False)
+    for _round in range(90):
+        system.chat(1).publish("alfa", b"servers", op="replicate", entries=zlib.compress(b"oi"))
+    assert codes(summary_of(system, tmp_path)) == []
+
+
+def stream(system):
+    """Feed a system's packets to a live tap as if all its programs were on loopback, in pieces of half a second. Return
+    the tap, which is not finished, and the events of its latest start."""
+    events = []
+
+    def new_sink():
+        events.clear()
+        return events.append
+
+    live_tap = LiveTap(new_sink, Schema(), Corrections())
+    live_tap.feed(pcap([]), BEGAN)
+    pieces = {}
+    for packet in system.wire.packets:
+        on_loopback = packet._replace(source=("127.0.0.1", packet.source[1]), target=("127.0.0.1", packet.target[1]))
+        pieces.setdefault(int(packet.time * 2 + 1) / 2, []).append(on_loopback)
+    for now, packets in pieces.items():
+        live_tap.feed(pcap(packets)[HEADER_BYTES:], now)
+    return live_tap, events
+
+
+def test_stream_on_loopback_names_the_dead_coordinator_before_it_ends():
+    live_tap, events = stream(without_coordinator().chat(100))
+    assert ("no_coordinator", ("beta",)) in [(one.finding, one.names) for one in events if isinstance(one, Found)]
+    assert [event.name for event in events if isinstance(event, RoleEnded)] == ["beta"]
+    live_tap.finish()
+
+
+def test_long_stream_places_each_new_socket_and_forgets_closed_ones(monkeypatch):
+    monkeypatch.setattr(live, "COPY_MESSAGES_MAX", 100)
+    monkeypatch.setattr(sharing, "CLOSED_SOCKETS_MAX", 10)
+    system = elected()
+    for _round in range(100):
+        system.asking["alfa"][0].close()
+        system.asking["alfa"] = system.wire.connect(SERVERS["alfa"], "REQ", REFERENCE, "REP", 5559)
+        system.ask_reference("alfa", "heartbeat")
+        system.ask_reference("beta", "heartbeat")
+        system.chat(1)
+    live_tap, _events = stream(system)
+    live_tap.finish()
+    summary = live_tap.tap.summary()
+    assert codes(summary) == []
+    assert sorted(host.name for host in summary.hosts) == ["alfa", "ana", "beta", "bia", "broker", "proxy", "reference"]
+    assert len(live_tap.tap.layout.programs) < 40

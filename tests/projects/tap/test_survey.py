@@ -1,0 +1,221 @@
+"""Programs that share an address, and captures that begin late."""
+
+import os
+import struct
+import threading
+from collections import Counter
+
+import msgpack
+import pytest
+
+from coreto.projects.tap.corrections import Corrections
+from coreto.projects.tap.files import read_capture
+from coreto.projects.tap.layout import SocketId
+from coreto.projects.tap.message import Host
+from coreto.projects.tap.survey.programs import join_sockets
+from coreto.projects.tap.survey.sockets import ObservedSocket
+from tests.projects.tap.systems import HERE, moved, plain_proxy
+from tests.support.captures import BEGAN, BROKER, CLIENTS, ROLES, SERVERS, System, Wire, command, pcap
+
+pytestmark = pytest.mark.processes
+
+EXPECTED = dict.fromkeys(SERVERS, "server") | dict.fromkeys(CLIENTS, "client")
+EXPECTED |= {role: role for role in ("broker", "proxy", "reference")}
+WAYS = [("127.0.0.1", "127.0.0.1"), ("127.0.0.1", "127.0.1.1"), ("192.168.1.9", "192.168.1.9"), ("::1", "::1")]
+
+
+@pytest.fixture
+def read(tmp_path):
+    def summary(packets, **options):
+        (tmp_path / "run.pcap").write_bytes(pcap(packets))
+        return read_capture(tmp_path / "run.pcap", **options).summary()
+
+    return summary
+
+
+def roles(summary):
+    return {host.name: host.role for host in summary.hosts}
+
+
+def traffic(summary):
+    return {host.name: (host.role, host.sockets, host.sent, host.received) for host in summary.hosts}
+
+
+@pytest.mark.parametrize("form", ["msgpack", "protobuf"])
+@pytest.mark.parametrize("way", WAYS, ids=" to ".join)
+def test_programs_are_identified_equally_well_on_one_shared_address_and_on_separate_ones(read, way, form):
+    system = System(form).chat(12)
+    system.announce("beta")
+    apart, together = read(system.wire.packets), read(moved(system.wire.packets, *way))
+    assert roles(apart) == EXPECTED
+    assert traffic(together) == traffic(apart)
+    assert (together.findings, together.coordinator, together.lamport) == ([], "beta", apart.lamport)
+
+
+def test_findings_identify_programs_by_name_even_if_they_share_one_address(read):
+    system = System().chat(20, beating=["alfa"])
+    system.request("bia", "alfa", "history", answered=False)
+    system.wire.wait(4)
+    system.request("ana", "beta", "list")
+    texts = [
+        [found.text for found in read(packets).findings]
+        for packets in (system.wire.packets, moved(system.wire.packets, HERE, HERE))
+    ]
+    assert (
+        texts
+        == [["bia got no reply from alfa to its “history” request.", "beta never sent a heartbeat to reference."]] * 2
+    )
+
+
+@pytest.mark.parametrize("publications", [0, 3])
+def test_proxy_with_a_plain_sub_and_pub_is_one_program(read, publications):
+    wire = Wire()
+    ends = plain_proxy(wire, [b""], HERE, HERE, HERE)
+    for number in range(publications):
+        for end in ends:
+            end.send(b"rain", b"%d mm" % number)
+    assert [host.sockets for host in read(wire.packets).hosts if host.role == "proxy"] == [("PUB :7001", "SUB :7000")]
+
+
+def test_two_bots_on_one_machine_are_identified_as_separate_programs(read):
+    assert roles(read(moved(System().chat(12).wire.packets, "10.0.9.9", "", CLIENTS.values()))) == EXPECTED
+
+
+def test_container_that_connects_to_itself_is_still_identified_as_one_host(read):
+    system, alfa = System().chat(), SERVERS["alfa"]
+    for target, port in ((alfa, 6000), ("10.0.0.4", 5559)):
+        for end in system.wire.connect(alfa, "REQ", target, "REP", port):
+            end.send(b"", msgpack.packb({"op": "hello", "name": "alfa"}))
+    assert {host.address: host.role for host in read(system.wire.packets).hosts} == ROLES
+
+
+def test_programs_without_names_or_clocks_are_grouped_by_start_time(read):
+    wire = Wire()
+    for _bot in range(2):
+        wire.wait(2)
+        near, far = wire.connect(HERE, "REQ", HERE, "REP")
+        wire.connect(HERE, "SUB", HERE, "PUB", 5556)[0].write(command(b"SUBSCRIBE"))
+        near.send(b"", b"hello")
+        far.send(b"", b"world")
+    assert [host.sockets for host in read(wire.packets).hosts if host.role == "client"] == [("REQ", "SUB")] * 2
+
+
+def test_socket_that_matches_no_program_gets_an_unknown_role_and_a_reason(read):
+    system = System().chat(12)
+    system.wire.wait(1)
+    for _twin in range(3):
+        system.wire.connect(SERVERS["alfa"], "PUB", "10.0.0.3", "XSUB", 5557)
+    summary = read(moved(system.wire.packets, HERE, HERE))
+    assert [(host.role, host.reason) for host in summary.hosts if host.name not in EXPECTED] == [
+        ("unknown", "unjoined")
+    ] * 3
+    assert any("to a program: PUB:" in sentence for sentence in summary.unexamined)
+
+
+def test_socket_with_one_request_is_matched_to_its_program_by_a_name_in_the_protobuf_body(read):
+    system = System("protobuf").chat(12)
+    system.wire.wait(1)
+    system.clocks["beta"] += 50  # as if it had read messages that the capture lacks
+    system.asking["beta"] = system.wire.connect(SERVERS["beta"], "REQ", "10.0.0.4", "REP", 5559)
+    system.ask_reference("beta", "heartbeat")
+    assert roles(read(moved(system.wire.packets, HERE, HERE))) == EXPECTED
+
+
+def test_manual_correction_can_refer_to_a_program_by_any_of_its_ports(read):
+    told = Corrections(names={"127.0.0.1:5556": "meio"}, roles={"127.0.0.1:5558": "unknown"})
+    found = roles(read(moved(System().chat().wire.packets, HERE, HERE), corrections=told))
+    assert (found["meio"], "proxy" in found.values()) == ("broker", False)
+
+
+@pytest.mark.parametrize("is_shared", [False, True])
+@pytest.mark.parametrize("form", ["json", "protobuf"])
+def test_capture_started_after_the_handshakes_still_finds_every_message_and_role(read, form, is_shared):
+    system = System(form).chat(5)
+    system.wire.packets.clear()
+    packets = system.chat(20).wire.packets
+    summary = read(moved(packets, HERE, HERE) if is_shared else packets)
+    assert (summary.messages, summary.findings, summary.unread) == (len(packets), [], {})
+    assert sorted(roles(summary).values()) == sorted(EXPECTED.values())
+    assert {host.role: host.sockets for host in summary.hosts} == {
+        "client": ("≈REQ", "≈SUB"), "server": ("≈PUB", "≈REP", "≈REQ"), "reference": ("≈REP :5559",),
+        "broker": ("≈DEALER :5556", "≈ROUTER :5555"), "proxy": ("≈XPUB :5558", "≈XSUB :5557"),
+    }  # fmt: skip
+
+
+def test_capture_starting_mid_message_resumes_at_the_next_one(read):
+    wire = Wire()
+    near, far = wire.connect("10.0.0.1", "REQ", "10.0.0.2", "REP")
+    wire.packets.clear()
+    far.write(b"the rest of a reply")
+    near.send(b"", b"list")
+    far.send(b"", b"none")
+    near.send(b"", b"history")
+    wire.wait(5)
+    near.close()
+    summary = read(wire.packets)
+    assert (summary.messages, [found.code for found in summary.findings]) == (3, ["unanswered"])
+
+
+@pytest.mark.parametrize(
+    "segment",
+    [b"\x17\x03\x03\x00\x04abcd", struct.pack("!H", 4) + b"\x12\x34\1\0", struct.pack("!I", 3) + b"\0\3\1"],
+    ids=["tls", "length of two bytes", "length of four bytes"],
+)
+def test_old_connection_of_another_protocol_is_not_mistaken_for_zeromq(read, segment):
+    wire = Wire()
+    for end in wire.ends("10.0.0.1", "10.0.0.2", 443) * 5:
+        end.write(segment)
+    summary = read(wire.packets)
+    assert (summary.hosts, summary.unread, summary.began) == ([], {"midstream": 1}, pytest.approx(BEGAN, abs=0.01))
+
+
+@pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="needs named pipes")
+def test_capture_from_a_named_pipe_gives_the_same_summary_as_from_a_file(read, tmp_path):
+    packets = moved(System().chat(60).wire.packets[100:], HERE, HERE)
+    os.mkfifo(tmp_path / "pipe")
+    writer = threading.Thread(target=(tmp_path / "pipe").write_bytes, args=[pcap(packets)], name="writer")
+    writer.start()
+    piped = read_capture(tmp_path / "pipe").summary()
+    writer.join()
+    assert piped == read(packets)
+
+
+def test_idle_server_with_only_dealer_sockets_is_not_mistaken_for_a_client(read):
+    wire = Wire()
+    lines = []
+    for name in ("alfa", "beta"):
+        wire.wait(1)
+        lines.append(wire.connect(HERE, "DEALER", HERE, "ROUTER", 5556))
+        near, far = wire.connect(HERE, "DEALER", HERE, "ROUTER", 5559)
+        near.send(b"", msgpack.packb({"op": "rank", "name": name}))
+        far.send(b"", msgpack.packb({"rank": len(lines)}))
+    wire.wait(1)
+    client, front = wire.connect(HERE, "REQ", HERE, "ROUTER")
+    client.send(b"", b"list")
+    lines[0][1].send(b"ana", b"", b"list")
+    lines[0][0].send(b"ana", b"", b"none")
+    front.send(b"", b"none")
+    assert roles(read(wire.packets))["beta"] == "server"
+
+
+@pytest.mark.parametrize("is_by_elimination", [False, True])
+def test_port_whose_owner_rests_on_a_single_vote_stays_unknown(is_by_elimination):
+    hosts = {}
+
+    def socket(kind, peer=None, **fields):
+        new_socket = ObservedSocket(SocketId(HERE, 5570 + len(hosts), len(hosts)), HERE, kind, peer, **fields)
+        hosts[new_socket] = Host(kind, HERE)
+        return new_socket
+
+    port = socket("REP")
+    broker = Host("broker", BROKER)
+    s1, s2, s3 = (socket("REP", broker, has_replied=True) for _server in range(3))
+    if is_by_elimination:
+        # The port is s1's. s2 and s3 ask it once, but the clock of s2's request happens to continue that of s1.
+        for voted in (s1, s3):
+            request = socket("REQ", hosts[port], ballots=1, votes=Counter([voted]), in_other_programs={port})
+            port.in_other_programs.add(request)
+    else:
+        port.ballots = port.votes[s2] = 1
+    programs = join_sockets({host: socket for socket, host in hosts.items()}, "servers")
+    assert programs[port.id] not in [programs[server.id] for server in (s1, s2, s3)]

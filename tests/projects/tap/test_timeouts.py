@@ -1,0 +1,58 @@
+"""A client that times out and asks again makes no correct server guilty."""
+
+import pytest
+
+from tests.projects.tap.systems import ALFA, ANA, BIA, findings, idle
+from tests.support.captures import Wire, handshake, messages_of, tapped
+
+
+def test_retry_on_a_new_socket_is_reported_as_a_client_timeout():
+    wire = Wire()
+    near, _far = wire.connect(ANA, "REQ", ALFA, "REP")
+    near.send(b"", b"price")
+    wire.wait(1)
+    near.close()
+    near, far = wire.connect(ANA, "REQ", ALFA, "REP")
+    near.send(b"", b"price")
+    far.send(b"", b"nine")
+    (found,) = findings(idle(wire, 6))
+    assert found.text == "ana gave up on its “price” request to alfa after 1.0 s."
+    assert found.cure.startswith("If alfa is only slow, let ana wait longer than 1.0 s.")
+    assert [line for line in tapped(wire).summary().unexamined if "stuck" in line] == []
+
+
+@pytest.mark.parametrize(
+    ("ids", "cures"),
+    [
+        ([[b"\1\0\0\0"], [b"\2\0\0\0"]], []),
+        ([[], []], ["In ana, set ZMQ_REQ_CORRELATE together with ZMQ_REQ_RELAXED."]),
+    ],
+)
+def test_retry_on_a_relaxed_req_socket_is_reported_unless_it_uses_request_ids(ids, cures):
+    wire = Wire()
+    near, far = wire.connect(ANA, "REQ", ALFA, "REP")
+    for end, body in ((near, b"price"), (far, b"nine")):
+        for request_id in ids:
+            end.send(*request_id, b"", body)
+            wire.wait(1)
+    assert [found.cure for found in findings(idle(wire, 6))] == cures
+
+
+def test_request_queued_at_a_busy_rep_socket_is_marked_uncertain_if_the_client_disconnects():
+    wire = Wire()
+    near, far = wire.connect(ANA, "DEALER", ALFA, "REP")
+    for end, body in ((near, b"first"), (near, b"second"), (far, b"done")):
+        end.send(b"", body)
+    near.close()
+    assert [one.is_doubtful for one in messages_of(wire)] == [False, True, False]
+
+
+def test_unanswered_request_is_blamed_on_clients_sharing_a_routing_id():
+    wire = Wire()
+    for address in (ANA, BIA):
+        near, far = wire.tcp(ALFA, address, 5555)
+        near.write(handshake("REP"))
+        far.write(handshake("REQ", b"client"))
+    far.send(b"", b"price")
+    (found,) = findings(idle(wire, 6))
+    assert found.cure.startswith("bia has the same routing id as ana.")
