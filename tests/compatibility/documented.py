@@ -29,7 +29,7 @@ DRAWING = ("coreto.views.picture.draw", ("draw_svg", "draw_text", "plot_svg", "p
 TYPES = {
     "scenario": "coreto.teaching.scenarios.model:Scenario",
     "dialect": "coreto.wire.dialect:Dialect",
-    "check.toml": "coreto.projects.check.programs.submission:Submission",
+    "check.toml": "coreto.projects.check.programs.check_file:CheckFile",
 }
 LISTS = ("scenario list", "play --all", "dialects", "guide --lang en", "guide --lang pt")
 """Commands whose rows have names that people type."""

@@ -121,7 +121,7 @@ def test_grading_decisions_file_in_format_1_is_still_readable():
 
 
 def test_grading_decisions_file_in_format_2_is_still_readable():
-    assert read_decisions(FILES / "decisions-2.toml")["g1"]["P20"].hand_in == "0123456789ab"
+    assert read_decisions(FILES / "decisions-2.toml")["g1"]["P20"].digest == "0123456789ab"
     assert read_row_corrections(FILES / "decisions-2.toml")["g1"].kinds == {"peer/sync": "time"}
 
 

@@ -11,7 +11,7 @@ import pytest
 
 from coreto.cli.parser import parse
 from coreto.client import Client, RefusedError
-from coreto.projects.check.programs.submission import read_submission
+from coreto.projects.check.programs.check_file import read_check_file
 from tests.compatibility.released_files import FILES, ran, unpacked
 
 pytestmark = pytest.mark.processes
@@ -75,7 +75,7 @@ def test_second_release_dialect_file_still_translates_requests_and_replies(new_c
 
 def test_second_release_checker_config_still_defines_client_server_and_reference(tmp_path):
     shutil.copy(FILES / "check-048bf916.toml", tmp_path / "check.toml")
-    found = read_submission(tmp_path)
+    found = read_check_file(tmp_path)
     assert (found.client.build, found.client.type[1]) == ("npm install", ("Texto", "{text}"))
     assert (found.server.run, found.reference.run) == (("python", "server.py", "{name}"), "./reference {port}")
 

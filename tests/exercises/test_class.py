@@ -179,7 +179,7 @@ def test_submission_imports_its_own_files_and_the_library_but_not_classmates_fil
     monkeypatch.chdir(tmp_path)
     test = f"import pytest\n{STUDENT['second.py']}def test_it(): pass\n"
     undeclared = edited(STUDENT["first.py"], {'exercise = "first"': "pass"})
-    hand_ins = {
+    submissions = {
         "ana.zip": zipped({**STUDENT, "test_second.py": test, "links.py": TEACHER["links.py"] + "1 / 0"}),
         "bia.zip": zipped({**STUDENT, "util/ids.py": "def new_id():\n    return 1 / 0"}),
         "caio/second.py": STUDENT["second.py"],
@@ -190,7 +190,7 @@ def test_submission_imports_its_own_files_and_the_library_but_not_classmates_fil
         "answer.py": undeclared,
         "test_class.py": test,
     }
-    files = {**TEACHER, "model.py": undeclared, "class.zip": zipped(hand_ins)}
+    files = {**TEACHER, "model.py": undeclared, "class.zip": zipped(submissions)}
     _status, rows, skipped = rows_of(files, "class.zip", "--exercise", "task.py")
     assert [(row["hand_in"], row["rule"]) for row in rows] == [
         ("ana", None),

@@ -39,7 +39,7 @@ def entries_of(files, due="lamport", **options):
 
 
 def names(entries):
-    return [(entry.hand_in, Path(entry.name).name) for entry in entries]
+    return [(entry.submission, Path(entry.name).name) for entry in entries]
 
 
 def graded(files):
@@ -63,7 +63,7 @@ def test_grader_grades_only_the_file_for_the_exercise_that_is_due(due, second):
 def test_grader_ignores_a_draft_solution_to_an_earlier_exercise(neighbours):
     second = subclass("lamport", 'exercise = "berkeley"')
     files = {"ana/lamport.py": RIGHT, "ana/attempt.py": OLDER, "ana/berkeley.py": second}
-    (ana,) = (entry for entry in entries_of(files | neighbours, "berkeley") if entry.hand_in != "bia")
+    (ana,) = (entry for entry in entries_of(files | neighbours, "berkeley") if entry.submission != "bia")
     assert ana.file.name == Path("top/ana/berkeley.py")
     assert helper_paths(ana.file, only_importable=True) == {Path("top/ana/lamport.py")}
 
@@ -79,12 +79,12 @@ def test_grader_ignores_a_draft_solution_to_an_earlier_exercise(neighbours):
 )
 def test_gradescope_mode_reports_which_extra_file_it_ignored(main_file, spare, source):
     entry = graded({main_file: RIGHT, spare: source})
-    assert entry.hand_in == "top"
+    assert entry.submission == "top"
     assert entry.remark == f"Graded {Path('top', main_file)} and ignored {Path('top', spare)}."
 
 
 def results(files):
-    return [(entry.hand_in, Path(entry.name).name, entry.rule) for entry in entries_of(files)]
+    return [(entry.submission, Path(entry.name).name, entry.rule) for entry in entries_of(files)]
 
 
 @pytest.mark.parametrize(
@@ -155,7 +155,7 @@ def test_single_canvas_file_imports_only_that_students_uploads():
 def test_no_form_of_import_reaches_a_classmate_or_the_teachers_solution(line, init, monkeypatch):
     source = f"{line}\n{RIGHT}"
     files = {"ana/mine.py": RIGHT, "ana/util.py": "", "bia/mine.py": source, "model.py": RIGHT} | init
-    (bias,) = (entry.file for entry in entries_of(files) if entry.hand_in == "bia")
+    (bias,) = (entry.file for entry in entries_of(files) if entry.submission == "bia")
     assert helper_paths(bias, only_importable=True) <= {Path("top/bia/__init__.py")}
     monkeypatch.chdir("top")
     found = {helper.path.resolve() for helper in find_helpers(Path("bia/mine.py"), source).values()}
@@ -184,7 +184,7 @@ def test_gradescope_mode_refuses_a_folder_with_several_students_submissions():
 def test_one_students_folder_is_one_submission():
     files = {**STUDENT, "second_old.py": STUDENT["second.py"], "a.py": STARTER, "main.py": "", "README.md": ""}
     entries = entries_of(files, "berkeley")
-    assert {entry.hand_in for entry in entries} == {"top"}
+    assert {entry.submission for entry in entries} == {"top"}
     assert all(entry.file for entry in entries)
 
 
@@ -210,7 +210,7 @@ def test_two_single_file_submissions_are_graded_separately_and_cannot_import_eac
 def test_classmates_in_a_section_cannot_import_each_other(anas, neighbour):
     section = {anas.replace(".", "/"): RIGHT, "bia": subclass(anas, 'exercise = "lamport"'), "caio": OLDER}
     entries = entries_of({f"morning/{name}.py": source for name, source in section.items()} | {neighbour: RIGHT})
-    files = [entry.file for entry in entries if entry.hand_in == "morning"]
+    files = [entry.file for entry in entries if entry.submission == "morning"]
     assert {file.name for file in files} == {Path(f"top/morning/{name}.py") for name in section}
     assert not any(helper_paths(file, only_importable=True) for file in files)
 

@@ -83,7 +83,7 @@ def test_grading_exits_with_zero_only_if_no_group_is_failing_or_undecided(other,
     assert class_status([group(P4="ok"), other]) == status
 
 
-@pytest.mark.parametrize(("hand_in", "resubmitted"), [("", ()), ("second", ()), ("first", ("P4",))])
-def test_decision_about_an_earlier_submission_is_flagged(hand_in, resubmitted):
-    results = GroupResults("g", group(P4="wrong").reports, hand_in="second")
-    assert results.decided({"P4": Decision("g", "P4", "ok", hand_in=hand_in)}).resubmitted == resubmitted
+@pytest.mark.parametrize(("submission", "resubmitted"), [("", ()), ("second", ()), ("first", ("P4",))])
+def test_decision_about_an_earlier_submission_is_flagged(submission, resubmitted):
+    results = GroupResults("g", group(P4="wrong").reports, digest="second")
+    assert results.decided({"P4": Decision("g", "P4", "ok", digest=submission)}).resubmitted == resubmitted

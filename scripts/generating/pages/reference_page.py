@@ -156,7 +156,7 @@ LIMITS = (
     ("simulator.scripts.player:SCRIPT_BYTES_MAX", "a protocol script", "um roteiro do protocolo"),
     ("journal.file:FILE_BYTES_MAX", "a journal that is written", "um diário ao ser gravado"),
     ("journal.file:LINE_BYTES_MAX", "one line of a journal", "uma linha de um diário"),
-    ("projects.check.programs.submission:BYTES_MAX", "`check.toml`", "`check.toml`"),
+    ("projects.check.programs.check_file:BYTES_MAX", "`check.toml`", "`check.toml`"),
     ("projects.tap.files:PROTO_BYTES_MAX", "a `.proto` file", "um arquivo `.proto`"),
     ("projects.compose.references:FILE_BYTES_MAX", "a compose file or Dockerfile", "um arquivo compose ou Dockerfile"),
     ("web.teaching.own_lessons:BYTES_MAX", "a lesson", "uma aula"),
@@ -173,7 +173,7 @@ LIMITS = (
 FILES = (
     ("teaching.scenarios.model:Scenario", "Scenario", "Cenário", "scenarios.md"),
     ("wire.dialect:Dialect", "Dialect", "Dialeto", "your-project.md"),
-    ("projects.check.programs.submission:Submission", "`check.toml`", "`check.toml`", "your-project.md"),
+    ("projects.check.programs.check_file:CheckFile", "`check.toml`", "`check.toml`", "your-project.md"),
     ("projects.check.editions:Edition", "Edition", "Edição", "check-reference.md"),
 )
 TYPES = {"Str": "text", "Int": "integer", "Float": "number", "Bool": "true, false", "Dict": "table", "Any": "any"}

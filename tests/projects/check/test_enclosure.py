@@ -11,12 +11,12 @@ from coreto.cli import main
 from coreto.launcher.program.unpacked import system_environment
 from coreto.net import sandbox
 from coreto.net.sandbox_contents import needed_paths
+from coreto.projects.check.programs.check_file import SubmissionError, read_check_file
 from coreto.projects.check.programs.copies import copy_folder
 from coreto.projects.check.programs.network import dns_answer
 from coreto.projects.check.programs.report import CheckJob, Recipe
 from coreto.projects.check.programs.runner import run_enclosed
 from coreto.projects.check.programs.shell import CommandError, runnable_command, split_command
-from coreto.projects.check.programs.submission import SubmissionError, read_submission
 from tests.projects.check.students import require_enclosure
 
 pytestmark = pytest.mark.processes
@@ -188,15 +188,15 @@ def test_programs_do_not_inherit_the_standalone_executables_libraries(monkeypatc
 def test_invalid_check_toml_is_refused_with_its_line(tmp_path, text, cause):
     (tmp_path / "check.toml").write_text(f"[client]\n{text}\n")
     with pytest.raises(SubmissionError, match=cause):
-        read_submission(tmp_path)
+        read_check_file(tmp_path)
 
 
 def test_numbers_in_check_toml_need_no_quotes(tmp_path):
     (tmp_path / "check.toml").write_text('[client]\nrun = "x"\nenv = {PORT = 5555}\ntype = [["Opção", 1]]\n', "utf-8")
-    submission = read_submission(tmp_path)
-    assert submission is not None
-    assert submission.client is not None
-    recipe = submission.client.recipe(Path())
+    check_file = read_check_file(tmp_path)
+    assert check_file is not None
+    assert check_file.client is not None
+    recipe = check_file.client.recipe(Path())
     assert (recipe.env, recipe.type) == ({"PORT": "5555"}, (("Opção", "1"),))
 
 

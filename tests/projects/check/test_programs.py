@@ -9,9 +9,9 @@ import pytest
 
 from coreto.projects.check.classes import pairs
 from coreto.projects.check.classes.pairs import PairResult, check_pairs
+from coreto.projects.check.programs.check_file import SubmissionError
 from coreto.projects.check.programs.limits import ProcessTree, ProgramLimits
 from coreto.projects.check.programs.report import ALL_RULES, CheckJob, Recipe
-from coreto.projects.check.programs.submission import SubmissionError
 from tests.projects.check.specimens import EDITS, SPECIMENS, WORDS, source
 from tests.support.waiting import wait_until
 

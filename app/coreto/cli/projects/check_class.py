@@ -31,10 +31,10 @@ from coreto.projects.check.classes.class_check import PAGE, ClassCheck, ClassPla
 from coreto.projects.check.classes.decisions import FILE as DECISIONS
 from coreto.projects.check.classes.decisions import DecisionsError, read_decisions
 from coreto.projects.check.classes.group import GroupResults, class_status
-from coreto.projects.check.classes.hand_ins import open_project
 from coreto.projects.check.classes.members import read_members
+from coreto.projects.check.classes.submissions import open_project
 from coreto.projects.check.editions import Edition, EditionError, read_edition
-from coreto.projects.check.programs.submission import SubmissionError
+from coreto.projects.check.programs.check_file import SubmissionError
 from coreto.projects.check.reports import tables
 from coreto.projects.check.reports.drawing import with_pictures
 from coreto.projects.check.reports.formats import FormatError, read_weights, report_data, write_file

@@ -39,7 +39,7 @@ from coreto.exercises.submissions.archives import (
 )
 from coreto.exercises.submissions.download import Upload, is_build_output, uploads_in
 from coreto.exercises.submissions.folders import FOLDERS_MAX, RESULTS_MARKER, files_in, is_litter, natural_sort_key
-from coreto.exercises.workers.class_verdicts import HandIn
+from coreto.exercises.workers.class_verdicts import Submission
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import UnreadableError, reason_of, with_home
 
@@ -88,12 +88,12 @@ class ClassFile(NamedTuple):
         """The path that the teacher sees on disk."""
         return self.path_in_download or self.name
 
-    def for_judging(self) -> HandIn:
+    def for_judging(self) -> Submission:
         helpers = {
             name: helper._replace(path=self.shown) if helper.path == self.name else helper
             for name, helper in self.helpers.items()
         }
-        return HandIn(str(self.shown), self.source, self.problem, helpers)
+        return Submission(str(self.shown), self.source, self.problem, helpers)
 
 
 def read_class(names: Iterable[str]) -> dict[Path, list[ClassFile]]:

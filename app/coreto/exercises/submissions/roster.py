@@ -57,7 +57,7 @@ MANUAL_FOLDER = "exercises"
 class Entry(NamedTuple):
     """A row of the teacher's results table, before its solution is tested."""
 
-    hand_in: str
+    submission: str
     name: str
     file: ClassFile | None = None
     """What is to be judged, if anything."""
@@ -138,25 +138,26 @@ class _Download:
         self._is_project_folder = cache(lambda folder: rules.is_one_project(self._files_below[folder]))
 
     def named_by_platform(self) -> list[list[Entry]]:
-        """A row's `hand_in` is the same as without the platform's names: the entry that holds the row's file."""
+        """A row's `submission` is the same as without the platform's names: the entry that holds the row's file."""
         files_by_student: dict[Path, list[ClassFile]] = defaultdict(list)
-        hand_ins: dict[str, Path] = {}
+        submission_paths: dict[str, Path] = {}
         for root, files in self._files_by_root.items():
             for file in files:
                 if file.student:
                     files_by_student[file.student].append(file)
             on_disk = [file._replace(name=file.shown) for file in files]
             folder = _students_folder([file for file in on_disk if file.content is Content.NODE], self._rules)
-            for path, group in _hand_ins(root, on_disk, folder, is_one_student=False).items():
-                hand_ins |= {str(file.name): path for file in group}
+            for path, group in _submissions(root, on_disk, folder, is_one_student=False).items():
+                submission_paths |= {str(file.name): path for file in group}
         submissions = []
         for files in map(in_order, files_by_student.values()):
             solutions = self._rules.solutions(files, reader_of(files, self._names))
-            entries = self._entries(hand_ins[str(files[0].shown)], files, solutions)
+            entries = self._entries(submission_paths[str(files[0].shown)], files, solutions)
             submissions.append(
                 [
                     entry._replace(
-                        hand_in=hand_ins.get(entry.name, Path()).name or entry.hand_in, upload=files[0].upload
+                        submission=submission_paths.get(entry.name, Path()).name or entry.submission,
+                        upload=files[0].upload,
                     )
                     for entry in entries
                 ]
@@ -176,11 +177,11 @@ class _Download:
         nodes = rules.nodes(own_files) if read else [file for file in own_files if file.content is Content.NODE]
         nodes = [file for file in nodes if not is_test(file)]
         submissions = []
-        for hand_in, its_files in _hand_ins(root, files, _students_folder(nodes, rules), is_one_student).items():
+        for submission, its_files in _submissions(root, files, _students_folder(nodes, rules), is_one_student).items():
             solutions = rules.solutions(in_order(its_files), read) if read else self._isolated_solutions(its_files)
-            is_loose = all(file.name.parent == hand_in.parent for file in its_files)
+            is_loose = all(file.name.parent == submission.parent for file in its_files)
             if solutions or not is_loose or not all(is_test(file) or rules.is_library_copy(file) for file in its_files):
-                entries = list(self._entries(hand_in, in_order(its_files), solutions))
+                entries = list(self._entries(submission, in_order(its_files), solutions))
                 submissions.append(list(map(self._with_layout_warning, entries)) if is_loose and not read else entries)
         return self._as_one_project(submissions, spares, files) if read and len(submissions) > 1 else submissions
 
@@ -202,7 +203,7 @@ class _Download:
                 for file in own_files
             ):
                 project += entries
-            elif not (is_surely_project or _PROJECT_PART.fullmatch(entries[0].hand_in)):
+            elif not (is_surely_project or _PROJECT_PART.fullmatch(entries[0].submission)):
                 others.append(entries)
         return [list(_without_loose_helpers(project, self._rules)), *others] if project else submissions
 
@@ -241,23 +242,23 @@ class _Download:
 
     def _entries(self, path: Path, files: list[ClassFile], candidates: list[ClassFile]) -> Iterator[Entry]:
         """Yield an entry for each possible solution in a submission, or else one that says why there is none."""
-        hand_in = path.name or path.resolve().name
+        submission = path.name or path.resolve().name
         own_candidates = [file for file in candidates if file.name not in self._manual]
         for file in own_candidates:
             if self.ours.get(file.name) is OurFile.SOLUTION:
-                yield Entry(hand_in, str(file.shown), None, _("This is Coreto's worked solution."), OUR_SOLUTION)
+                yield Entry(submission, str(file.shown), None, _("This is Coreto's worked solution."), OUR_SOLUTION)
             else:
                 remark = _("This is Coreto's starter file, unchanged.") if file.name in self.ours else ""
-                yield Entry(hand_in, str(file.shown), file, f"{remark} {file.warning}".strip())
+                yield Entry(submission, str(file.shown), file, f"{remark} {file.warning}".strip())
         if own_candidates:
             return
         name = str(files[0].shown if len(files) == 1 else path)
         if candidates:
             yield Entry(
-                hand_in, name, None, _("The only solutions here are the ones from Coreto's manual."), OUR_SOLUTION
+                submission, name, None, _("The only solutions here are the ones from Coreto's manual."), OUR_SOLUTION
             )
         else:
-            yield Entry(hand_in, name, None, _what_was_found(files), NO_NODE)
+            yield Entry(submission, name, None, _what_was_found(files), NO_NODE)
 
 
 def _is_at_top(file: ClassFile, files: list[ClassFile]) -> bool:
@@ -315,7 +316,7 @@ def _without_loose_helpers(entries: list[Entry], rules: ProjectRules) -> Iterato
             yield entry
 
 
-def _hand_ins(
+def _submissions(
     root: Path, files: list[ClassFile], students_folder: Path | None, is_one_student: bool
 ) -> dict[Path, list[ClassFile]]:
     """Group the files by their submission.

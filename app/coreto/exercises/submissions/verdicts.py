@@ -9,7 +9,7 @@ from coreto.exercises.student_code.source_clues import declared_exercise
 from coreto.exercises.submissions.folders import name_list
 from coreto.exercises.submissions.roster import NO_NODE, Entry
 from coreto.exercises.trace import Failure
-from coreto.exercises.workers.class_verdicts import AMBIGUOUS, NOT_JUDGED, FileVerdict, HandIn
+from coreto.exercises.workers.class_verdicts import AMBIGUOUS, NOT_JUDGED, FileVerdict, Submission
 from coreto.texts import _
 from coreto.wire.names import printable
 
@@ -17,7 +17,7 @@ CANDIDATES_MAX = 8
 """Maximum solutions to test for one student and exercise."""
 
 
-def files_to_judge(entry: Entry) -> list[HandIn]:
+def files_to_judge(entry: Entry) -> list[Submission]:
     files = [candidate.file for candidate in (entry, *entry.rivals)[:CANDIDATES_MAX]]
     return [file.for_judging() for file in (*files, entry.file and entry.file.base) if file]
 

@@ -9,7 +9,7 @@ whole Compose project, and captures its traffic. Both go through the same stages
 
 Terminology:
 
-- group: a team of students. Their submission (`hand_in` in the code) is a folder or an archive.
+- group: a team of students. Their submission is a folder or an archive.
 - action: a named record of something that the checker did or observed, for the rules to evaluate.
 - copy: one running instance of a student's server.
 - enclosed: running in its own Linux namespaces.

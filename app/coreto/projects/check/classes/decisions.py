@@ -62,7 +62,7 @@ class Decision(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     remark: Annotated[str, msgspec.Meta(max_length=REMARK_MAX)] = ""
     checked: Result | None = None
     """The result of the check at the time of the decision."""
-    hand_in: str = ""
+    digest: str = msgspec.field(default="", name="hand_in")
     """The digest of the files that the group had handed in at that time."""
 
 
@@ -149,7 +149,7 @@ def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> 
         )
         text = f"# {heading}\nformat = {FORMAT}\n"
     # Format 1 supports neither corrections nor `hand_in`, so adding either requires declaring the current format.
-    if any(isinstance(entry, RowCorrection) or entry.hand_in for entry in decisions):
+    if any(isinstance(entry, RowCorrection) or entry.digest for entry in decisions):
         text = re.sub(r"(?m)^(\s*format\s*=\s*)1\b", rf"\g<1>{FORMAT}", text, count=1)
     text = text.rstrip("\n") + "\n" + "".join(map(_entry_text, decisions))
     if len(raw := text.encode()) > BYTES_MAX:

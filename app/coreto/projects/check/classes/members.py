@@ -11,7 +11,7 @@ from typing import Annotated
 import msgspec
 
 from coreto.projects.check.classes.decisions import one_line
-from coreto.projects.check.programs.submission import SubmissionError
+from coreto.projects.check.programs.check_file import SubmissionError
 from coreto.texts import _
 from coreto.texts.toml_file import TomlError, read_toml_file
 

@@ -18,9 +18,9 @@ import msgspec
 from coreto.net.sandbox import enclosing_command, no_sandbox_sentence
 from coreto.projects.check.dialects import outcome_of
 from coreto.projects.check.program_record import body_of
+from coreto.projects.check.programs.check_file import FILE, SubmissionError, read_check_file
 from coreto.projects.check.programs.report import CheckJob, CheckReport, Recipe
 from coreto.projects.check.programs.runner import run_enclosed
-from coreto.projects.check.programs.submission import FILE, SubmissionError, read_submission
 from coreto.projects.check.rules.rule import MARKS, Result
 from coreto.texts import _
 from coreto.wire.names import printable
@@ -99,14 +99,14 @@ def _recipes(folder: Path, report_progress: ReportProgress) -> tuple[dict[str, R
     servers: dict[str, Recipe] = {}
     for group_folder in sorted(path for path in folder.iterdir() if path.is_dir() and not path.name.startswith(".")):
         try:
-            submission = read_submission(group_folder)
+            check_file = read_check_file(group_folder)
         except SubmissionError as error:
             report_progress(f"{group_folder.name}: {error}")
             continue
-        if submission is None:
+        if check_file is None:
             report_progress(f"{group_folder.name}: " + _("there is no {file} in this folder", file=FILE))
             continue
-        for recipes, part in ((clients, submission.client), (servers, submission.server)):
+        for recipes, part in ((clients, check_file.client), (servers, check_file.server)):
             if part is not None:
                 recipes[group_folder.name] = part.recipe(group_folder)
     if not clients or not servers:

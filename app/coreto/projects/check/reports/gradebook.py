@@ -83,7 +83,7 @@ class Gradebook:
         checked_results = {verdict.rule: verdict.result for verdict in (*group.verdicts(), *group.untried)}
         add_decisions(
             self.path,
-            [Decision(name, rule, result, remarks[rule], checked_results[rule], group.hand_in) for rule in remarks],
+            [Decision(name, rule, result, remarks[rule], checked_results[rule], group.digest) for rule in remarks],
         )
         self.read()
 

@@ -48,7 +48,7 @@ class ProgramSection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return Recipe(split_command(self.run), str(folder), env, answers, split_command(self.build))
 
 
-class Submission(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class CheckFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The parsed contents of a group's `check.toml`."""
 
     client: ProgramSection | None = None
@@ -63,22 +63,22 @@ class Submission(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return section
 
 
-def read_submission(folder: Path) -> Submission | None:
+def read_check_file(folder: Path) -> CheckFile | None:
     """Read the `check.toml` in a folder; return None if there is none. Raise `SubmissionError` if it cannot be used."""
     path = file_in(folder, FILE)
     if not path.is_file():
         return None
     try:
         file = read_toml_file(path, BYTES_MAX)
-        submission: Submission = file.convert(Submission)
+        check_file: CheckFile = file.convert(CheckFile)
         problems = []
         for kind in get_args(ProgramKind):
-            if section := submission.part(kind):
+            if section := check_file.part(kind):
                 problems += [((kind, key), text) for key, text in _problems(section)]
         file.refuse(problems)
     except TomlError as error:
         raise SubmissionError(str(error)) from None
-    return submission
+    return check_file
 
 
 def _problems(part: ProgramSection) -> Iterator[tuple[str, str]]:

@@ -12,11 +12,11 @@ from coreto.exercises.submissions import archives
 from coreto.exercises.submissions.archives import ArchiveError, unpack
 from coreto.projects.check.classes import class_check as folder
 from coreto.projects.check.classes.group import GroupResults, class_status
-from coreto.projects.check.classes.hand_ins import find_hand_ins, open_class, open_project
 from coreto.projects.check.classes.members import read_members
+from coreto.projects.check.classes.submissions import find_submissions, open_class, open_project
 from coreto.projects.check.editions import read_edition
+from coreto.projects.check.programs.check_file import SubmissionError
 from coreto.projects.check.programs.report import CheckJob, Recipe
-from coreto.projects.check.programs.submission import SubmissionError
 from coreto.projects.check.reports import formats, pages, tables
 from coreto.projects.check.reports.gradebook import Gradebook, Outputs
 from coreto.projects.check.system.engine_run import SystemSetup
@@ -44,7 +44,7 @@ def test_folders_and_archives_count_as_submissions_and_other_files_are_reported(
         (tmp_path / name).mkdir()
     for name in ("g2.zip", "ana.tar.gz", "bia.rar", "list.pdf", ".DS_Store", "._g2.zip"):
         (tmp_path / name).touch()
-    found, others = find_hand_ins(tmp_path)
+    found, others = find_submissions(tmp_path)
     assert [one.name for one in found] == ["ana", "bia", "g2", "g2.zip", "g10"]
     assert others == ["list.pdf"]
 
@@ -104,7 +104,7 @@ TWO = {"g1/compose.yaml": COMPOSE, "g2.zip": PROJECT}
 )  # fmt: skip
 def test_submissions_are_found_in_any_zip_layout_without_splitting_a_group(tmp_path, files, names):
     opened = open_class(zipped(tmp_path / "class.zip", files), tmp_path / "scratch", print)
-    assert [one.name for one in find_hand_ins(opened)[0]] == names.split()
+    assert [one.name for one in find_submissions(opened)[0]] == names.split()
 
 
 @pytest.mark.parametrize("other", ["anexo.zip", "relatorio.zip", "slides.rar", "video.tar"])
@@ -211,7 +211,7 @@ def test_each_group_of_a_section_gets_a_row_and_other_unchecked_projects_are_nam
         return {f"{folder}/compose.yaml": f"# {folder}" for folder in folders}
 
     download = tmp_path / "class"
-    others = {hand_in.name for hand_in in find_hand_ins(download)[0]}
+    others = {submission.name for submission in find_submissions(download)[0]}
     for name, text in projects("Turma A/ana", "Turma A/bia", "noite/grupo1", "noite/grupo2").items():
         (download / name).parent.mkdir(parents=True)
         (download / name).write_text(text)

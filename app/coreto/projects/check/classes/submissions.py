@@ -35,7 +35,7 @@ from coreto.exercises.submissions.folders import (
     name_list,
     natural_sort_key,
 )
-from coreto.projects.check.programs.submission import FILE, SubmissionError
+from coreto.projects.check.programs.check_file import FILE, SubmissionError
 from coreto.projects.compose.folders import choose, compose_files, preference
 from coreto.projects.tap.meaning.words import says
 from coreto.texts import N_, _
@@ -51,7 +51,7 @@ _VERSION_NAME = re.compile(
 _IF_SECTION = N_("If they belong to different groups, run `coreto check folder` on the folder that holds them.")
 
 
-class HandIn(NamedTuple):
+class Submission(NamedTuple):
     """What one group handed in: a folder, an archive, or several files in a learning platform's download."""
 
     name: str
@@ -78,7 +78,7 @@ class AmbiguousError(Exception):
     """Raised if a submission has several projects, and nothing shows which one is meant."""
 
 
-class HandInProject(NamedTuple):
+class SubmissionProject(NamedTuple):
     """The project found in a submission: the locations of its compose file and `check.toml`."""
 
     root: Path
@@ -114,11 +114,15 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
     inner = folder
     archive_count = 0
     # Descend while there is only one folder or archive. `names` is the path taken.
-    while len(names) < DEPTH_MAX and len(hand_ins := _hand_ins_or_none(inner)) == 1 and not _is_project(inner, names):
-        if hand_ins[0].uploads:
+    while (
+        len(names) < DEPTH_MAX
+        and len(submissions := _submissions_or_none(inner)) == 1
+        and not _is_project(inner, names)
+    ):
+        if submissions[0].uploads:
             break
-        names.append(hand_ins[0].name)
-        inner = hand_ins[0].path
+        names.append(submissions[0].name)
+        inner = submissions[0].path
         if not inner.is_dir():
             archive_count += 1
             if archive_count > NESTING_MAX:
@@ -140,23 +144,23 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
 
 
 def with_sections_split(
-    hand_ins: list[HandIn], scratch: Path, report_progress: Callable[[str], None]
-) -> Iterator[HandIn]:
+    submissions: list[Submission], scratch: Path, report_progress: Callable[[str], None]
+) -> Iterator[Submission]:
     """Replace each section by its groups, with names such as `Turma A/grupo1`."""
-    for number, hand_in in enumerate(hand_ins):
+    for number, submission in enumerate(submissions):
         groups = []
         with suppress(ArchiveError, SubmissionError):
-            if not hand_in.uploads and _is_named_like_section(hand_in):
-                groups = _groups_of(hand_in, scratch / f"section-{number}", report_progress)
-        yield from groups or [hand_in]
+            if not submission.uploads and _is_named_like_section(submission):
+                groups = _groups_of(submission, scratch / f"section-{number}", report_progress)
+        yield from groups or [submission]
 
 
-def _groups_of(section: HandIn, scratch: Path, report_progress: Callable[[str], None]) -> list[HandIn]:
+def _groups_of(section: Submission, scratch: Path, report_progress: Callable[[str], None]) -> list[Submission]:
     """Return an empty list if the section doesn't hold several projects."""
     folder = open_class(section.path, scratch, report_progress)
     if not _is_class(folder):
         return []
-    groups, ignored_names = find_hand_ins(folder)
+    groups, ignored_names = find_submissions(folder)
     if ignored_names:
         report_progress(skipped_sentence([f"{section.name}/{name}" for name in ignored_names]))
     stamp = section.fingerprint() if folder.is_relative_to(scratch) else ""
@@ -167,22 +171,24 @@ def skipped_sentence(names: Collection[str]) -> str:
     return _("Skipped (not a group's folder or archive): {names}.", names=name_list(names))
 
 
-def _is_named_like_section(hand_in: HandIn) -> bool:
+def _is_named_like_section(submission: Submission) -> bool:
     """Only names can tell `Turma A/{grupo1, grupo2}` from `grupo1/{entrega1, entrega2}`."""
-    files = list(files_in(hand_in.path)) if hand_in.path.is_dir() else names_in(hand_in.path)
+    files = list(files_in(submission.path)) if submission.path.is_dir() else names_in(submission.path)
     names = {file.parts[0] for file in files if file.parts}
     if len(names) == 1:  # a zipped folder usually contains that folder itself
         names = {file.parts[1] for file in files if len(file.parts) > 1}
     numbers = {match[1] for name in names if (match := _GROUP_NUMBER.match(name))}
-    students = {upload.student for upload in uploads_in(hand_in.name, names, _may_be_project).values()}
-    is_section_name = _SECTION_NAME.fullmatch(hand_in.name) and not _GROUP_NUMBER.search(hand_in.name)  # not turma_g1
+    students = {upload.student for upload in uploads_in(submission.name, names, _may_be_project).values()}
+    is_section_name = _SECTION_NAME.fullmatch(submission.name) and not _GROUP_NUMBER.search(
+        submission.name
+    )  # not turma_g1
     return bool(is_section_name) or len(numbers) > 1 or len(students) > 1
 
 
-def _hand_ins_or_none(folder: Path) -> list[HandIn]:
+def _submissions_or_none(folder: Path) -> list[Submission]:
     """Return the submissions in a folder, or an empty list if there are none."""
     try:
-        return find_hand_ins(folder)[0]
+        return find_submissions(folder)[0]
     except SubmissionError:
         return []
 
@@ -199,11 +205,11 @@ def _is_class(folder: Path) -> bool:
     if _has_project(files_in(folder, depth=0)):
         return False
     candidates = (
-        hand_in
-        for hand_in in _hand_ins_or_none(folder)
-        if not says("piece of a project", hand_in.name) and not _VERSION_NAME.fullmatch(hand_in.name)
+        submission
+        for submission in _submissions_or_none(folder)
+        if not says("piece of a project", submission.name) and not _VERSION_NAME.fullmatch(submission.name)
     )
-    return sum(bool(hand_in.uploads) or _project_score(hand_in.path) > 0 for hand_in in candidates) > 1
+    return sum(bool(submission.uploads) or _project_score(submission.path) > 0 for submission in candidates) > 1
 
 
 def _project_score(path: Path) -> int:
@@ -222,7 +228,7 @@ def _has_project(files: Iterable[Path]) -> bool:
     return any(file.name.lower() == FILE or compose_files([file]) for file in files)
 
 
-def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
+def find_submissions(folder: Path) -> tuple[list[Submission], list[str]]:
     """Return the submissions in a folder, and the names of its other entries. Both lists exclude macOS and Windows
     metadata such as `.DS_Store`. Raise `SubmissionError` if there are no submissions."""
     try:
@@ -234,7 +240,7 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
     paths = [path for path in paths if not is_litter(path.name) and path.name not in (".git", RESULTS_MARKER)]
     uploads = uploads_in(folder.name, [path.name for path in paths], _may_be_project)
     uploads_by_student: dict[str, dict[Path, Upload]] = defaultdict(dict)
-    hand_ins = []
+    submissions = []
     ignored_names = []
     for path in paths:
         # A folder with `RESULTS_MARKER` holds earlier results, not a group.
@@ -244,20 +250,22 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
         if upload and not upload.is_replaced and (is_folder or os.path.isfile(path)):  # noqa: PTH113
             uploads_by_student[upload.student][path] = upload
         elif (is_folder or ending) and not path.name.startswith(".") and not upload:
-            hand_ins.append(_whole_hand_in(path))
+            submissions.append(_whole_submission(path))
         else:
             ignored_names.append(_valid_text(path.name))
-    hand_ins += [_hand_in_of(student, folder, own) for student, own in uploads_by_student.items()]
-    hand_ins.sort(key=lambda hand_in: natural_sort_key(hand_in.name if hand_in.uploads else hand_in.path.name))
-    if not hand_ins:
+    submissions += [_submission_of(student, folder, own) for student, own in uploads_by_student.items()]
+    submissions.sort(
+        key=lambda submission: natural_sort_key(submission.name if submission.uploads else submission.path.name)
+    )
+    if not submissions:
         raise SubmissionError(_("{folder} contains no group subfolders.", folder=folder))
     # `g1.zip` and the folder `g1` would both be called `g1`, so the archive keeps its extension.
-    counts = Counter(hand_in.name for hand_in in hand_ins)
+    counts = Counter(submission.name for submission in submissions)
     with_unique_names = [
-        hand_in
-        if counts[hand_in.name] == 1 or hand_in.uploads
-        else HandIn(_valid_text(hand_in.path.name), hand_in.path)
-        for hand_in in hand_ins
+        submission
+        if counts[submission.name] == 1 or submission.uploads
+        else Submission(_valid_text(submission.path.name), submission.path)
+        for submission in submissions
     ]
     return with_unique_names, ignored_names
 
@@ -266,12 +274,12 @@ def _may_be_project(name: str) -> bool:
     return bool(archive_ending(Path(name))) or "compose" in name.lower()
 
 
-def _whole_hand_in(path: Path) -> HandIn:
+def _whole_submission(path: Path) -> Submission:
     ending = "" if path.is_dir() else archive_ending(path)
-    return HandIn(_valid_text(path.name[: len(path.name) - len(ending)]), path)
+    return Submission(_valid_text(path.name[: len(path.name) - len(ending)]), path)
 
 
-def _hand_in_of(student: str, folder: Path, uploads: dict[Path, Upload]) -> HandIn:
+def _submission_of(student: str, folder: Path, uploads: dict[Path, Upload]) -> Submission:
     """If one of a student's entries holds the project, the submission keeps that entry's name, because saved results
     and the teacher's decisions refer to it."""
     packed = [path for path in uploads if path.is_dir() or archive_ending(path)]
@@ -279,16 +287,16 @@ def _hand_in_of(student: str, folder: Path, uploads: dict[Path, Upload]) -> Hand
     scores = {path: _project_score(path) if len(packed) > 1 else 0 for path in packed}
     best = [path for path in packed if scores[path] == max(scores.values())]
     if best and not has_loose_project and (len(best) == 1 or not scores[best[0]] or best[0].is_dir()):
-        return _whole_hand_in(best[0])
+        return _whole_submission(best[0])
     files = tuple(
         (upload.name if upload.name.strip(".") else path.name, path)
         for path, upload in uploads.items()
         if not path.is_dir()
     )
-    return HandIn(_valid_text(student), folder, files)
+    return Submission(_valid_text(student), folder, files)
 
 
-def open_project(path: Path, scratch: Path, part: int | None = None, *, may_guess: bool = True) -> HandInProject:
+def open_project(path: Path, scratch: Path, part: int | None = None, *, may_guess: bool = True) -> SubmissionProject:
     """Find the project in a folder or archive. Archives are unpacked into `scratch`; raise `ArchiveError` if that
     fails. If there is a folder per assignment part, prefer the one for `part`.
 
@@ -313,7 +321,7 @@ def open_project(path: Path, scratch: Path, part: int | None = None, *, may_gues
         path = path / _choose(likeliest, path, part, notes, may_guess=may_guess or max(scores.values()) < 2)
     compose = _choose(composes, path, part, notes, may_guess=may_guess) if composes else None
     programs = path / _choose(settings, path, part, notes).parent if settings else None
-    return HandInProject(path, compose, programs, notes)
+    return SubmissionProject(path, compose, programs, notes)
 
 
 def fingerprint(path: Path) -> str:
