@@ -67,7 +67,7 @@ def contains(new, old):
 
 def test_released_requirement_numbers_keep_their_meaning():
     rules = ALL_RULES | SYSTEM_RULES
-    assert {number: "".join(rules[number].demands[:1]) for number in RELEASED["rules"]} == RELEASED["rules"]
+    assert {number: "".join(rules[number].requirements[:1]) for number in RELEASED["rules"]} == RELEASED["rules"]
 
 
 def test_checker_json_report_keeps_its_released_keys():

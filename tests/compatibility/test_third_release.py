@@ -48,5 +48,5 @@ def test_third_release_journal_can_still_be_read_and_drawn(tmp_path):
 
 def test_third_release_course_edition_file_still_overrides_requirements():
     edition = read_edition(str(FILES / "edition-4b4d2ac1.toml"))
-    assert (edition.numbers.heartbeat_messages, edition.demands["election"].part) == (20, 5)
-    assert "display" not in edition.demands
+    assert (edition.numbers.heartbeat_messages, edition.requirements["election"].part) == (20, 5)
+    assert "display" not in edition.requirements

@@ -39,7 +39,11 @@ def page(language):
 
 
 def first_part(rule, edition):
-    return str(min((edition.demands[name].part for name in rule.demands if name in edition.demands), default="·"))
+    return str(
+        min(
+            (edition.requirements[name].part for name in rule.requirements if name in edition.requirements), default="·"
+        )
+    )
 
 
 def cell(text):

@@ -150,10 +150,14 @@ def test_topic_of_a_publication_is_its_first_frame():
 
 
 def test_failed_verdict_cites_the_assignment_year_and_part():
-    demands = [
-        next(v.demand for v in judged("client", BROKEN["C6"](), year) if v.rule == "C6") for year in ("2025", "2026")
+    requirements = [
+        next(v.requirement for v in judged("client", BROKEN["C6"](), year) if v.rule == "C6")
+        for year in ("2025", "2026")
     ]
-    assert [demand.partition(":")[0] for demand in demands] == ["Assignment 2025, part 4", "Assignment 2026, part 3"]
+    assert [requirement.partition(":")[0] for requirement in requirements] == [
+        "Assignment 2025, part 4",
+        "Assignment 2026, part 3",
+    ]
 
 
 def test_rules_from_later_assignment_parts_are_not_checked():

@@ -21,15 +21,15 @@ def own(tmp_path, text, encoding="utf-8"):
 def test_built_in_assignment_has_every_requirement_in_both_languages(name):
     edition = read_edition(name)
     assert sorted(edition.parts) == [1, 2, 3, 4, 5]
-    for key, demand in edition.demands.items():
-        assert set(demand.text) == {"en", "pt"}
+    for key, requirement in edition.requirements.items():
+        assert set(requirement.text) == {"en", "pt"}
         assert "{" not in edition.sentence(key)
 
 
 def test_selecting_an_assignment_part_excludes_requirements_from_later_parts():
-    assert "clock-send" in read_edition("2026", 3).demands
-    assert "clock-send" not in read_edition("2025", 3).demands
-    assert "election" not in read_edition("2026", 3).demands
+    assert "clock-send" in read_edition("2026", 3).requirements
+    assert "clock-send" not in read_edition("2025", 3).requirements
+    assert "election" not in read_edition("2026", 3).requirements
 
 
 def test_requirement_citation_includes_the_assignment_year_and_part():
@@ -43,7 +43,7 @@ def test_custom_assignment_overrides_only_the_settings_that_it_lists(tmp_path, e
     text = 'based_on = 2026\r\nwithout = ["proxy"]\r\n[numbers]\r\nburst = 5\r\n[demands.election]\r\npart = 5\r\n'
     edition = read_edition(own(tmp_path, text, encoding))
     assert (edition.name, edition.numbers.burst, edition.numbers.channels) == ("2027", 5, 5)
-    assert set(read_edition("2026").demands) - set(edition.demands) == {"proxy"}
+    assert set(read_edition("2026").requirements) - set(edition.requirements) == {"proxy"}
     assert edition.cite("election").startswith("Assignment 2027, part 5: If the coordinator")
     assert "sends 5 messages" in edition.sentence("bot-cycle")
 

@@ -64,8 +64,8 @@ def checks(request):
 @pytest.mark.parametrize("case", marked(FAULTY, FURTHER, but=IN_CI), ids=str)
 def test_program_with_one_defect_fails_exactly_that_requirement(checks, case):
     report, edition = checks[str(case)].result(), read_edition(case.edition)
-    wrong = {verdict.rule: verdict.demand for verdict in report.verdicts if verdict.result == "wrong"}
-    assert wrong == {rule: edition.cite(demand) for rule, demand in case.expected.items()}, story(report)
+    wrong = {verdict.rule: verdict.requirement for verdict in report.verdicts if verdict.result == "wrong"}
+    assert wrong == {rule: edition.cite(requirement) for rule, requirement in case.expected.items()}, story(report)
     if case.habits in PROPOSALS:
         table, key, value = PROPOSALS[case.habits]
         assert tomllib.loads(report.dialect)[table][key] == value

@@ -25,7 +25,7 @@ def test_server_is_blamed_for_lost_messages_only_if_its_files_cannot_hold_them(t
     group.publish.return_value = "caju"
     group.has_in_history.return_value = False
     recorder = Mock(wait=lambda _seconds, is_done: is_done(None), scaled_timeout=lambda seconds: seconds)
-    job = SimpleNamespace(edition=SimpleNamespace(demands={"publish"}))
+    job = SimpleNamespace(edition=SimpleNamespace(requirements={"publish"}))
     ServerSteps(group, recorder, job)._restart_all()
     action = recorder.record_action.call_args
     assert (action.args[0], action.kwargs["lost"], action.kwargs["unseen"]) == ("restarted", lost, unseen)

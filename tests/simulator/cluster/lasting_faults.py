@@ -116,9 +116,9 @@ class LastingFaults:
         self.cluster.slow_down(name, part, seconds)
 
         self.write(REACTION_SECONDS)
-        self._demand_prompt_writes(fault)
+        self._require_prompt_writes(fault)
         self._scheduler.run_until(ends_at)
-        self._demand_prompt_writes(fault)
+        self._require_prompt_writes(fault)
         if self.changes > (CHANGES_MAX if name == self._highest else 0):
             self._fail("L5", f"{fault}, the coordinator changes {self.changes} times")
 
@@ -129,7 +129,7 @@ class LastingFaults:
                 self._fail("L2", f"{name} does not coordinate after its {part} recovered")
             self.wait(1.0)
 
-    def _demand_prompt_writes(self, fault: str) -> None:
+    def _require_prompt_writes(self, fault: str) -> None:
         latency = self.latency()
         if latency > PROMPT_SECONDS:
             self._fail("L5", f"{fault}, a write takes {latency:.2f} s")

@@ -29,6 +29,6 @@ def test_finished_check_is_kept_even_if_its_containers_cannot_be_removed(monkeyp
 def test_submission_that_passes_only_the_zeromq_usage_rule_gets_no_grade():
     results: dict = {"P1": "no verdict", "P2": "ok", "P4": "no verdict"}
     verdicts = [
-        SystemVerdict(rule=rule, result=results[rule], title="", part="", demand="", cause="") for rule in results
+        SystemVerdict(rule=rule, result=results[rule], title="", part="", requirement="", cause="") for rule in results
     ]
     assert GroupResults("g", system=SystemReport(edition="2026", verdicts=tuple(verdicts))).count("wrong") is None

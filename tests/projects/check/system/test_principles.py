@@ -126,8 +126,8 @@ class FirstBotSendsNoClock:
         def first_pause(self):
             return int(self.name[-1])
 
-        def must(self, demand):
-            return super().must(demand) and (self.name, demand) != ("bot-1", "clock-field")
+        def must(self, requirement):
+            return super().must(requirement) and (self.name, requirement) != ("bot-1", "clock-field")
 
 
 class Standby:
@@ -334,7 +334,7 @@ def test_passing_verdict_becomes_undecided_if_a_traffic_finding_contradicts_it(m
 
 
 def test_breaking_a_rule_that_the_assignment_does_not_require_is_graded_only_as_fragile(monkeypatch):
-    with_rule(monkeypatch, "P2", demands=(), judge=lambda _facts: wrong("Too large."))
+    with_rule(monkeypatch, "P2", requirements=(), judge=lambda _facts: wrong("Too large."))
     assert verdicts_of(named(part=1))["P2"].result == "fragile"
 
 

@@ -204,7 +204,7 @@ def test_project_without_a_reference_fails_exactly_the_three_reference_rules():
 
 def test_failed_verdict_includes_its_requirement_messages_and_time():
     verdict = next(one for one in judge(recorded("bot-deaf-clock", part=3)).verdicts if one.result == "wrong")
-    assert verdict.demand.startswith("Assignment 2026, part 3: A program that receives a message")
+    assert verdict.requirement.startswith("Assignment 2026, part 3: A program that receives a message")
     assert verdict.cause.endswith(("The same applies to b1.", "The same applies to b2."))
     reply, request, _other_reply, other_request = verdict.messages
     assert {request.sender, other_request.sender} == {"b1", "b2"}

@@ -1,6 +1,6 @@
 """Loads an edition (one year's assignment) from a TOML file, such as `2026.toml` in this folder.
 
-An edition has numbered *parts*, which are submitted in order; requirements (`demands`), each with a key such as
+An edition has numbered *parts*, which are submitted in order; requirements (`requirements`), each with a key such as
 "login"; and *numbers*, such as how many servers must run. Each checker rule names the requirements that it tests, and a
 program can fail only those of the selected edition.
 
@@ -69,7 +69,7 @@ class Numbers(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The size of the group, if the teacher has given it."""
 
 
-class Demand(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class Requirement(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One requirement of the assignment."""
 
     part: Annotated[int, msgspec.Meta(ge=1, le=PARTS_MAX)]
@@ -81,7 +81,7 @@ class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     name: str
     parts: dict[int, Text]
-    demands: dict[str, Demand]
+    requirements: dict[str, Requirement] = msgspec.field(name="demands")
     formats: tuple[Format, ...] = ("binary",)
     """The formats that the requirement `format` allows."""
     numbers: Numbers = Numbers()
@@ -98,7 +98,9 @@ class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return msgspec.structs.replace(
             self,
             parts={number: title for number, title in self.parts.items() if number <= part},
-            demands={name: demand for name, demand in self.demands.items() if demand.part <= part},
+            requirements={
+                name: requirement for name, requirement in self.requirements.items() if requirement.part <= part
+            },
         )
 
     def with_members(self, members: int | None) -> Edition:
@@ -110,19 +112,24 @@ class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         """Return the heading of a part, in the reader's language."""
         return _("part {part}: {title}", part=part, title=_in_language(self.parts[part]))
 
-    def sentence(self, demand: str) -> str:
+    def sentence(self, requirement: str) -> str:
         """Return a requirement's translated text, with the edition's numbers filled in."""
         numbers = msgspec.structs.asdict(self.numbers)
 
         def fill(placeholder: re.Match[str]) -> str:
             return placeholder[0] if numbers.get(placeholder[1]) is None else f"{numbers[placeholder[1]]:g}"
 
-        return _PLACEHOLDER.sub(fill, _in_language(self.demands[demand].text))
+        return _PLACEHOLDER.sub(fill, _in_language(self.requirements[requirement].text))
 
-    def cite(self, demand: str) -> str:
+    def cite(self, requirement: str) -> str:
         """Format a requirement with its edition and part, for a report."""
-        part = self.demands[demand].part
-        return _("Assignment {name}, part {part}: {demand}", name=self.name, part=part, demand=self.sentence(demand))
+        part = self.requirements[requirement].part
+        return _(
+            "Assignment {name}, part {part}: {requirement}",
+            name=self.name,
+            part=part,
+            requirement=self.sentence(requirement),
+        )
 
 
 def read_edition(name: str, part: int | None = None) -> Edition:
@@ -168,7 +175,7 @@ class _EditionFile(msgspec.Struct, kw_only=True):
     without: Any = None
     name: str
     parts: dict[str, Text]
-    demands: dict[str, Demand]
+    requirements: dict[str, Requirement] = msgspec.field(name="demands")
     formats: tuple[Format, ...] = ()
     numbers: Numbers = Numbers()
 
@@ -189,10 +196,10 @@ def _teachers_edition(file: TomlFile, name: str) -> Edition:
     without = base_settings.get("without", ())
     if based_on is not None and str(based_on) not in BUILT_IN:
         file.refuse([(("based_on",), _("based_on must be one of: {known}", known=", ".join(BUILT_IN)))])
-    file.refuse(_unknown_demands((("without", index), demand) for index, demand in enumerate(without)))
+    file.refuse(_unknown_requirements((("without", index), requirement) for index, requirement in enumerate(without)))
     data = {} if based_on is None else _built_in(str(based_on))
-    for demand in without:
-        data.get("demands", {}).pop(demand, None)
+    for requirement in without:
+        data.get("demands", {}).pop(requirement, None)
     data = _overlaid(data, file_values | {"name": str(file_values.get("name", "")).strip() or name})
     if not data.get("demands"):
         file.refuse([((), _("it defines no requirements. Start it with this line: {line}", line='based_on = "2026"'))])
@@ -207,14 +214,14 @@ def _overlaid(base: dict[str, Any], changes: dict[str, Any]) -> dict[str, Any]:
     return base | changes | {key: _overlaid(base[key], changes[key]) for key in shared_tables}
 
 
-def _unknown_demands(demands: Iterable[tuple[Key, str]]) -> Iterator[Difference]:
-    known_demands = sorted({demand for name in BUILT_IN for demand in _built_in(name)["demands"]})
-    for key, demand in demands:
-        if demand not in known_demands:
+def _unknown_requirements(requirements: Iterable[tuple[Key, str]]) -> Iterator[Difference]:
+    known_requirements = sorted({requirement for name in BUILT_IN for requirement in _built_in(name)["demands"]})
+    for key, requirement in requirements:
+        if requirement not in known_requirements:
             problem = _(
                 "Coreto cannot check a requirement named {name}. Known requirements: {known}",
-                name=printable(demand),
-                known=", ".join(known_demands),
+                name=printable(requirement),
+                known=", ".join(known_requirements),
             )
             yield key, problem
 
@@ -222,8 +229,8 @@ def _unknown_demands(demands: Iterable[tuple[Key, str]]) -> Iterator[Difference]
 def _mistakes(data: dict[str, Any]) -> Iterator[Difference]:
     """Yield the semantic errors in a file that has passed type validation."""
     parts = data["parts"]
-    demands = data["demands"]
-    yield from _unknown_demands((("demands", name), name) for name in demands)
+    requirements = data["demands"]
+    yield from _unknown_requirements((("demands", name), name) for name in requirements)
     if data.get("formats") == []:
         yield ("formats",), _("formats is empty")
     valid_parts = [str(number) for number in range(1, PARTS_MAX + 1)]
@@ -231,9 +238,9 @@ def _mistakes(data: dict[str, Any]) -> Iterator[Difference]:
         if part not in valid_parts:
             yield ("parts", part), _("a part's key must be a number from 1 to {limit}", limit=PARTS_MAX)
     texts: dict[Key, Text] = {("parts", part): text for part, text in parts.items()}
-    for name, demand in demands.items():
-        texts["demands", name, "text"] = demand["text"]
-        if str(part := demand["part"]) not in parts:
+    for name, requirement in requirements.items():
+        texts["demands", name, "text"] = requirement["text"]
+        if str(part := requirement["part"]) not in parts:
             problem = _(
                 "requirement {name} is in part {part}, which is missing from [parts]", name=printable(name), part=part
             )

@@ -332,14 +332,14 @@ def _copy_hooks(
 
 def _request_style(job: CheckJob) -> RequestStyle:
     """Return the MessagePack style, or JSON for the early parts of the assignment, which don't require a format."""
-    return RequestStyle("msgpack" if "format" in job.edition.demands else "json")
+    return RequestStyle("msgpack" if "format" in job.edition.requirements else "json")
 
 
 def _check_server(resources: CheckResources, _make_operator: MakeOperator) -> None:
     job = resources.job
     recorder = resources.recorder
     # Until the assignment requires ranks, a single copy is enough.
-    count = job.copies if "rank" in job.edition.demands else 1
+    count = job.copies if "rank" in job.edition.requirements else 1
     reference = _start_reference_and_proxy(resources, ports.XPUB)
     broker = StandInBroker(resources.context, resources.binds(ports.BROKER)[0], count, recorder)
     resources.exits.callback(broker.close)

@@ -161,7 +161,7 @@ class ClientSteps:
         self._token_count = 0
         self._may_retry = operator.is_automatic and interference.translates
         """Whether other dialects may be tried: the checker does the typing, and the taps may translate."""
-        self._publishes = "publish" in job.edition.demands
+        self._publishes = "publish" in job.edition.requirements
         """False in the first part of the assignment, in which a client sends no chat messages yet."""
         self._is_bot = False
         self._has_subscribed = False
@@ -267,7 +267,9 @@ class ClientSteps:
 
     def _follow_request_encoding(self) -> None:
         """Publish in JSON to a client that asks in JSON, until the assignment requires MessagePack."""
-        is_open = "format" not in self._job.edition.demands and self._job.dialect.publications == PLAIN.publications
+        is_open = (
+            "format" not in self._job.edition.requirements and self._job.dialect.publications == PLAIN.publications
+        )
         if is_open and self._may_retry and body_of(self._answered_calls()[0].request).encoding == "json":
             self._extend_dialect({"publications": {"format": "json"}})
 
@@ -286,7 +288,7 @@ class ClientSteps:
 
     def _is_subscribed(self) -> bool:
         """Wait until the client has subscribed to its user and to the channel it joined; return whether it has."""
-        if self._is_bot or "subscribe" not in self._job.edition.demands:
+        if self._is_bot or "subscribe" not in self._job.edition.requirements:
             return True
         record = self._recorder.snapshot()
         needed_topics = [

@@ -233,7 +233,7 @@ class GroupSteps:
         self._recorder = recorder
         self._sync_interval = job.edition.numbers.sync_messages or 10
         """The required number of messages between a server's time requests to the coordinator."""
-        self._has_users = "users" in job.edition.demands
+        self._has_users = "users" in job.edition.requirements
 
     # Replication.
 

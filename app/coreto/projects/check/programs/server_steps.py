@@ -50,7 +50,7 @@ class ServerSteps:
         self._first = group.callers[1]
         self._recorder = recorder
         self._job = job
-        self._publishes = "publish" in job.edition.demands
+        self._publishes = "publish" in job.edition.requirements
 
     def steps(self) -> Iterator[CheckStep]:
         """Yield the steps, each with the rules that need it. `coreto check list` describes the rules."""
@@ -81,7 +81,7 @@ class ServerSteps:
         requests += [("channel", {"channel": group.channel})]
         if self._publishes:
             requests += [("publish", {"user": group.user, "channel": group.channel, "message": "oi"})]
-        if "direct" in self._job.edition.demands:
+        if "direct" in self._job.edition.requirements:
             requests += [("message", {"src": group.user, "dst": group.other, "message": "oi"})]
         for service, fields in requests:
             # No later step builds on direct messages, so the check goes on if `message` fails.
@@ -110,7 +110,7 @@ class ServerSteps:
         if tokens:
             details = {"service": "publish", "topic": group.channel, "user": group.user}
             recorder.record_action("published", token=tokens[-1], tokens=",".join(tokens), **details)
-        if "direct" in self._job.edition.demands:
+        if "direct" in self._job.edition.requirements:
             token = group.token()
             if self._first.accepts("message", src=group.user, dst=group.other, message=token):
                 self._is_published(token, PUBLISHED_SECONDS)
@@ -142,11 +142,11 @@ class ServerSteps:
             ),
             (_("a channel that already exists"), "channels", "channel", {"channel": self._group.channel}),
         ]
-        for description, demand, service, fields in requests:
-            if demand in self._job.edition.demands:
+        for description, requirement, service, fields in requests:
+            if requirement in self._job.edition.requirements:
                 self._first.ask(service, **fields)
                 self._recorder.record_action(
-                    "impossible", self._first.sender.last_exchange, what=description, demand=demand
+                    "impossible", self._first.sender.last_exchange, what=description, demand=requirement
                 )
         self._recorder.record_action("asked everything")
 
@@ -218,7 +218,7 @@ class ServerSteps:
     def _first_incomplete_list(self) -> str:
         """Return "users" or "channels" if that list lacks the name that `_begin` stored; else an empty string."""
         for service, name in (("users", self._group.user), ("channels", self._group.channel)):
-            reply = self._first.ask(service) if service in self._job.edition.demands else None
+            reply = self._first.ask(service) if service in self._job.edition.requirements else None
             if reply is not None and name not in (listed_names(reply) or ()):
                 return service
         return ""

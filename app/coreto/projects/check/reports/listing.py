@@ -19,7 +19,7 @@ FAMILIES = {"C": N_("Clients"), "S": N_("Servers"), "R": N_("References"), "P": 
 
 class RuleDescription(msgspec.Struct, frozen=True):
     """A rule's translated description. `rule` is its number, and `part` names the assignment parts it belongs to. `do`
-    is the advice, `result` is the default result for a violation, and `demands` quotes the requirements."""
+    is the advice, `result` is the default result for a violation, and `requirements` quotes the assignment."""
 
     rule: str
     title: str
@@ -28,7 +28,7 @@ class RuleDescription(msgspec.Struct, frozen=True):
     do: str
     example: str
     result: Result
-    demands: list[str]
+    requirements: list[str] = msgspec.field(name="demands")
 
 
 def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str = "") -> list[RuleDescription]:
@@ -53,11 +53,16 @@ def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str 
 def _description(rule: AnyRule, editions: Sequence[Edition], last: Edition) -> RuleDescription:
     """Describe a rule, quoting its requirements from all `editions`. The assignment part comes from the edition
     `last`."""
-    demands = [edition.cite(demand) for edition in editions for demand in rule.demands if demand in edition.demands]
+    requirements = [
+        edition.cite(requirement)
+        for edition in editions
+        for requirement in rule.requirements
+        if requirement in edition.requirements
+    ]
     why = _(rule.why) if rule.why else ""
     fix = _(rule.advice) if rule.advice else ""
-    part = parts_of(rule.demands, last)
-    return RuleDescription(rule.number, _(rule.title), part, why, fix, rule.example, rule.result, demands)
+    part = parts_of(rule.requirements, last)
+    return RuleDescription(rule.number, _(rule.title), part, why, fix, rule.example, rule.result, requirements)
 
 
 def list_lines(rules: Sequence[RuleDescription]) -> Iterator[str]:
@@ -73,7 +78,7 @@ def list_lines(rules: Sequence[RuleDescription]) -> Iterator[str]:
 
 def rule_lines(rule: RuleDescription) -> Iterator[str]:
     yield f"{rule.rule}  {rule.title}"
-    yield from (f"    {line}" for line in rule.demands or [rule.part])
+    yield from (f"    {line}" for line in rule.requirements or [rule.part])
     if rule.why:
         yield from ("", f"    {rule.why}", "    " + _("Fix:") + f" {rule.do}")
     if rule.example:

@@ -123,7 +123,7 @@ def _explanation(verdict: AnyVerdict, report: Report | None) -> str:
     if report:
         prerequisites = [other for other in report.verdicts if other.rule in verdict.needs]
         paragraphs += [tag("p", f"{failed.rule} ({failed.title}): {failed.cause}") for failed in prerequisites]
-    paragraphs += [tag("p", verdict.demand, "soft")]
+    paragraphs += [tag("p", verdict.requirement, "soft")]
     hints = hints_for(verdict, report) if report else []
     if verdict.result in EXPLAINED_RESULTS and rule.why:
         after_tap_findings = len(verdict.findings)  # the hints begin with these

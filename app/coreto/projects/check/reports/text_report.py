@@ -112,9 +112,9 @@ def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "", *, is_
         yield from (heading.rstrip(), f"{INDENT}({verdict.part})")
     else:
         yield f"{heading} {verdict.part}".rstrip()
-    demand = verdict.demand if verdict.result == "wrong" else ""
+    requirement = verdict.requirement if verdict.result == "wrong" else ""
     yield from (
-        f"{INDENT}{line}" for line in (decision_sentence(verdict), verdict.remark, verdict.cause, demand) if line
+        f"{INDENT}{line}" for line in (decision_sentence(verdict), verdict.remark, verdict.cause, requirement) if line
     )
     if isinstance(report, CheckReport) and verdict.result == "fragile":  # the program is correct, so be brief
         if verdict.fix:
@@ -174,7 +174,7 @@ def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
             topic = f"[{message.topic}] " if message.topic else ""
             route = f"{time_text(message.time)}  {message.sender} → {message.receiver}"
             yield f"{route}  {topic}{message.content or message.hex}"
-            if message.content and "format" in EVERY_RULE[verdict.rule].demands:
+            if message.content and "format" in EVERY_RULE[verdict.rule].requirements:
                 yield f"        {message.hex}"
     yield from verdict.lines
 
@@ -274,7 +274,7 @@ def _passed_lines(report: CheckReport) -> Iterator[str]:
     for verdict in report.verdicts:
         if verdict.result == "ok":
             rules_by_part.setdefault(verdict.part.partition("; ")[0], []).append(verdict.rule)
-    for part in sorted(rules_by_part, key=lambda part: (not EVERY_RULE[rules_by_part[part][0]].demands, part)):
+    for part in sorted(rules_by_part, key=lambda part: (not EVERY_RULE[rules_by_part[part][0]].requirements, part)):
         yield f"{MARKS['ok']} {part} ({', '.join(rules_by_part[part])})"
 
 

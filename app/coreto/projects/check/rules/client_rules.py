@@ -71,12 +71,12 @@ def _is_one_map(record: ProgramRecord) -> Iterator[Violation]:
             )
         elif content.encoding == "json":
             sentence = _("A request was in JSON, not in MessagePack.")
-            yield Violation(sentence, (message,), demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
+            yield Violation(sentence, (message,), requirement="format", blocks=False, fix=_(USE_MESSAGEPACK))
 
 
 C1 = Rule(
     number="C1",
-    demands=("envelope", "format"),
+    requirements=("envelope", "format"),
     title=N_("Each request is one frame: a map with 'service' and 'data'"),
     failure_title=N_("Your requests have the wrong format."),
     why=N_("Another group's server can only read your requests if both sides agree on the format."),
@@ -139,7 +139,7 @@ def _field_problems(message: ProgramMessage) -> Iterator[Violation]:
 
 C2 = Rule(
     number="C2",
-    demands=("envelope",),
+    requirements=("envelope",),
     title=N_("Services and fields are named as in the assignment; user names, channel names and messages are text"),
     failure_title=N_("A service or a field has the wrong name or type."),
     why=N_("A server looks up fields by name. If it expects 'user', it won't find 'username'."),
@@ -155,19 +155,19 @@ def _has_timestamp_and_clock(record: ProgramRecord) -> Iterator[Violation]:
     request has a clock."""
     for message in _requests(record):
         content = body_of(message)
-        for field, demand in (("timestamp", "timestamp"), ("clock", "clock-field")):
+        for field, requirement in (("timestamp", "timestamp"), ("clock", "clock-field")):
             if content.data.get(field) is None:
                 sentence = _(
                     "The '{service}' request is missing '{field}' in 'data'.", service=content.service, field=field
                 )
                 has_clock = any(number_at(body_of(other)) is not None for other in _requests(record))
                 fix = _("put '{field}' in the 'data' of this request", field=field)
-                yield Violation(sentence, (message,), "data", demand=demand, blocks=not has_clock, fix=fix)
+                yield Violation(sentence, (message,), "data", requirement=requirement, blocks=not has_clock, fix=fix)
 
 
 C3 = Rule(
     number="C3",
-    demands=("timestamp", "clock-field"),
+    requirements=("timestamp", "clock-field"),
     title=N_("Every request has a 'timestamp' and, in later parts, a 'clock' in its data"),
     failure_title=N_("A request is missing a required field."),
     why=N_("Without these two values, messages from different machines cannot be ordered."),
@@ -192,7 +192,7 @@ def _has_whole_clock(record: ProgramRecord) -> Iterator[Violation]:
 
 C4 = Rule(
     number="C4",
-    demands=("clock-field",),
+    requirements=("clock-field",),
     title=N_("The logical clock is a whole number, zero or greater"),
     failure_title=N_("Your logical clock is not a whole number."),
     why=N_(
@@ -245,7 +245,7 @@ def _is_in_order(before: RequestAndReply, after: RequestAndReply) -> bool:
 
 C5 = Rule(
     number="C5",
-    demands=("clock-send",),
+    requirements=("clock-send",),
     title=N_("The logical clock increases with every request"),
     failure_title=N_("Your logical clock does not increase."),
     why=N_("Two messages with the same clock value cannot be put in order."),
@@ -304,7 +304,7 @@ _LAMPORT_ADVICE = N_("on receipt  clock = max(clock, received);  before sending 
 
 C6 = Rule(
     number="C6",
-    demands=("clock-receive",),
+    requirements=("clock-receive",),
     title=N_("The clock value of a request is greater than that of the last reply received"),
     failure_title=N_("Your clock value is not greater than that of the last reply received."),
     why=N_("Your next request may depend on the last reply, so it must have a greater clock value (Lamport 1978)."),
@@ -348,7 +348,7 @@ def _follows_publications(record: ProgramRecord) -> Iterator[Violation]:
 
 C7 = Rule(
     number="C7",
-    demands=("clock-receive",),
+    requirements=("clock-receive",),
     title=N_("The clock value of a request is greater than that of the last publication received"),
     failure_title=N_("Your clock value is not greater than that of the last publication received."),
     why=N_("A reply must have a higher clock value than the message that it answers."),
@@ -409,7 +409,7 @@ def _name_list(names: set[str]) -> str:
 
 C8 = Rule(
     number="C8",
-    demands=("login",),
+    requirements=("login",),
     title=N_("The client logs in first, and writes under that name"),
     failure_title=N_("The client sends messages without logging in, or under a different name."),
     why=N_("The server remembers who has logged in, and rejects messages from unknown users."),
@@ -468,7 +468,7 @@ def _service(message: ProgramMessage) -> str:
 
 C9 = Rule(
     number="C9",
-    demands=("subscribe",),
+    requirements=("subscribe",),
     title=N_("The client subscribes to the topic named after its user, and to each channel that the user joins"),
     failure_title=N_("The client does not subscribe to all the topics that it needs."),
     why=N_("Publications arrive only for topics that the SUB socket has subscribed to."),
@@ -530,7 +530,7 @@ def _sends_in_cycles(record: ProgramRecord) -> Iterator[Violation]:
 
 C16 = Rule(
     number="C16",
-    demands=("bot-cycle",),
+    requirements=("bot-cycle",),
     title=N_("A bot chooses an existing channel at random, sends 10 messages, and starts over"),
     failure_title=N_("The bot does not follow the cycle described in the assignment."),
     why=N_("Together, the bots of all groups produce the load that tests the servers."),
@@ -568,7 +568,7 @@ def _reads_replies(record: ProgramRecord) -> Iterator[Violation]:
 
 C17 = Rule(
     number="C17",
-    demands=("envelope",),
+    requirements=("envelope",),
     title=N_("The client understands the replies that the assignment defines"),
     failure_title=N_("Your client fails on a correct reply."),
     why=N_("Another group's server will only reply with the values defined in the assignment."),

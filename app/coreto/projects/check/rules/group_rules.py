@@ -61,24 +61,26 @@ def _reports_to_reference(record: ProgramRecord) -> Iterator[Violation]:
     elif len(set(heartbeat_names)) == len(heartbeat_names):
         sentence = _("No copy of the server sent two heartbeats in {seconds} s.", **action.details)
         fix = _("send a 'heartbeat' request with the server's name every few seconds")
-        yield Violation(sentence, tuple(requests[-1:]), demand="heartbeat", blocks=False, fix=fix)
+        yield Violation(sentence, tuple(requests[-1:]), requirement="heartbeat", blocks=False, fix=fix)
     for message in requests:
         content = body_of(message)
         if content.service not in ("rank", "heartbeat"):
             continue
-        for field, demand in (("user", "envelope"), ("clock", "clock-field")):
+        for field, requirement in (("user", "envelope"), ("clock", "clock-field")):
             if field not in content.data:
                 sentence = _(
                     "The '{service}' request is missing '{field}' in 'data'.", service=content.service, field=field
                 )
                 fix = _("put '{field}' in the 'data' of this request", field=field)
-                due_with = content.service if demand == "envelope" else ""
-                yield Violation(sentence, (message,), "data", demand=demand, due_with=due_with, blocks=False, fix=fix)
+                due_with = content.service if requirement == "envelope" else ""
+                yield Violation(
+                    sentence, (message,), "data", requirement=requirement, due_with=due_with, blocks=False, fix=fix
+                )
 
 
 S7 = Rule(
     number="S7",
-    demands=("rank", "heartbeat"),
+    requirements=("rank", "heartbeat"),
     title=N_("The server asks the reference for its rank, then keeps sending heartbeats"),
     failure_title=N_("The reference does not know that your server is alive."),
     why=N_(
@@ -143,7 +145,7 @@ def _corrects_clock(record: ProgramRecord) -> Iterator[Violation]:
 
 S8 = Rule(
     number="S8",
-    demands=("clock-sync",),
+    requirements=("clock-sync",),
     title=N_("The server keeps asking the coordinator for the time, and corrects its clock"),
     failure_title=N_("The server's physical clock is not corrected."),
     why=N_(
@@ -176,7 +178,7 @@ def _misplaced_announcements(record: ProgramRecord) -> Iterator[Violation]:
             found=printable(topic_of(stray)),
         )
         fix = _("announce the coordinator in two frames: first exactly 'servers', then the message")
-        yield Violation(sentence, (stray,), demand="announcement", fix=fix)
+        yield Violation(sentence, (stray,), requirement="announcement", fix=fix)
 
 
 def _elects(record: ProgramRecord) -> Iterator[Violation]:
@@ -197,7 +199,7 @@ def _elects(record: ProgramRecord) -> Iterator[Violation]:
     elif not names[0]:
         sentence = _("The new coordinator was announced without the field 'coordinator'.")
         fix = _("put the winner's name in 'coordinator', inside 'data'")
-        yield Violation(sentence, action.evidence, demand="envelope", due_with="announcement", fix=fix)
+        yield Violation(sentence, action.evidence, requirement="envelope", due_with="announcement", fix=fix)
     elif sum(before != after for before, after in pairwise(names)) > CHANGES_MAX:
         sentence = _(
             "The servers do not agree: they keep announcing {names} in turn.", names=", ".join(sorted({*names}))
@@ -233,7 +235,7 @@ def _several_coordinators(names: list[str], evidence: tuple[ProgramMessage, ...]
 
 S9 = Rule(
     number="S9",
-    demands=("election", "announcement"),
+    requirements=("election", "announcement"),
     title=N_("When the coordinator crashes, the others elect a new one, and announce it on 'servers'"),
     failure_title=N_("A new coordinator is not elected or not announced correctly."),
     why=N_(
@@ -259,7 +261,7 @@ def _replicates(record: ProgramRecord) -> Iterator[Violation]:
     if record.actions("shares files"):
         sentence = _("The copies only have the same data if they share a folder. If that disk fails, all data is lost.")
         # Only one of these counts: the first if the edition has that requirement, otherwise the second.
-        yield Violation(sentence, demand="own-files")
+        yield Violation(sentence, requirement="own-files")
         yield Violation(sentence, result="fragile")
     else:
         for action in spreads:
@@ -270,7 +272,7 @@ def _replicates(record: ProgramRecord) -> Iterator[Violation]:
                 "Copy {copy} was down when '{name}' was written, and did not receive it later.", **missed.details
             )
             fix = _("after a restart, ask another server for the missing data")
-            yield Violation(sentence, demand="availability", fix=fix)
+            yield Violation(sentence, requirement="availability", fix=fix)
             yield Violation(sentence, result="fragile", fix=fix)
 
 
@@ -296,7 +298,7 @@ _MISSING_TEXTS = {
 
 S11 = Rule(
     number="S11",
-    demands=("replication",),
+    requirements=("replication",),
     title=N_("Data stored on one copy of the server can be read from all the others; a copy that was down catches up"),
     failure_title=N_("The copies of the server do not have the same data."),
     why=N_(

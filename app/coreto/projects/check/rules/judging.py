@@ -39,12 +39,12 @@ class Violation(msgspec.Struct, frozen=True):
     """The name of the field with the problem."""
     result: Result | None = None
     """Overrides the rule's default result."""
-    demand: str = ""
+    requirement: str = ""
     """The violated requirement; defaults to the rule's first."""
     blocks: bool = True
     """Whether the rules that need this one become "not reached". False if the checker has worked around the problem."""
     due_with: str = ""
-    """The requirement to cite instead of `demand`, if the edition has it: a rejected `publish` belongs to part 2."""
+    """The one to cite instead of `requirement`, if the edition has it: a rejected `publish` belongs to part 2."""
     fix: str = ""
     """What to do about this violation. Leave it empty if the observation doesn't show which mistake was made."""
 
@@ -93,7 +93,7 @@ def _verdict(
 ) -> tuple[ProgramVerdict, bool]:
     """Return the verdict and whether it blocks dependent rules."""
     ok_verdict: ProgramVerdict = Verdict(
-        rule=rule.number, result="ok", title=_(rule.title), part=parts_of(rule.demands, edition)
+        rule=rule.number, result="ok", title=_(rule.title), part=parts_of(rule.requirements, edition)
     )
     if needs := tuple(need for need in rule.needs if need in failed_rules):
         cause = _("This rule depends on {rules}.", rules=", ".join(needs))
@@ -122,8 +122,14 @@ def _verdict(
     )
     if verdict.result != "wrong":
         return verdict, False
-    demand = violation.due_with if violation.due_with in edition.demands else violation.demand or rule.demands[0]
-    return replace(verdict, demand=edition.cite(demand), part=parts_of([demand], edition)), violation.blocks
+    requirement = (
+        violation.due_with
+        if violation.due_with in edition.requirements
+        else violation.requirement or rule.requirements[0]
+    )
+    return replace(
+        verdict, requirement=edition.cite(requirement), part=parts_of([requirement], edition)
+    ), violation.blocks
 
 
 def _without_verdict(verdict: ProgramVerdict, record: ProgramRecord, cause: str) -> ProgramVerdict:
@@ -140,7 +146,7 @@ def _worst_violation(rule: ProgramRule, record: ProgramRecord, edition: Edition)
     for violation in rule.judge(record):
         if (violation.result or rule.result) != "wrong":
             remarks.append(violation)
-        elif (violation.demand or rule.demands[0]) in edition.demands:
+        elif (violation.requirement or rule.requirements[0]) in edition.requirements:
             return violation
     return min(remarks, key=lambda remark: remark.result != "no verdict", default=None)
 

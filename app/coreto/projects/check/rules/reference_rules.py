@@ -21,7 +21,7 @@ from coreto.wire.names import printable
 def _gives_unique_ranks(record: ProgramRecord) -> Iterator[Violation]:
     """Check that each name gets a unique, stable integer rank."""
     for violation in dialect_violations(record):
-        yield msgspec.structs.replace(violation, due_with="rank") if violation.demand == "envelope" else violation
+        yield msgspec.structs.replace(violation, due_with="rank") if violation.requirement == "envelope" else violation
     ranks: dict[str, tuple[int, ProgramMessage]] = {}
     for action in record.actions("ranked"):
         name = action.details["name"]
@@ -47,7 +47,7 @@ def _gives_unique_ranks(record: ProgramRecord) -> Iterator[Violation]:
 
 R1 = Rule(
     number="R1",
-    demands=("rank", "envelope", "format"),
+    requirements=("rank", "envelope", "format"),
     title=N_("Each name has its own rank, a whole number, and keeps it"),
     failure_title=N_("With these ranks, an election has no clear winner."),
     why=N_("The ranks decide the election. If they are equal or change, there can be two coordinators, or none."),
@@ -107,7 +107,7 @@ def _lists_live_servers(record: ProgramRecord) -> Iterator[Violation]:
                 )
         if entries is None:
             sentence = _("The reply to 'list' has no field 'list' in 'data'.")
-            yield Violation(sentence, action.evidence, demand="envelope", due_with="list", fix=fix)
+            yield Violation(sentence, action.evidence, requirement="envelope", due_with="list", fix=fix)
         elif not all(isinstance(row, dict) and {"name", "rank"} <= set(row) for row in entries):
             sentence = _("Other references give each server as a map with 'name' and 'rank'.")
             yield Violation(sentence, action.evidence, "list", "differs", fix=fix)
@@ -120,7 +120,7 @@ def _lists_live_servers(record: ProgramRecord) -> Iterator[Violation]:
 
 R2 = Rule(
     number="R2",
-    demands=("list",),
+    requirements=("list",),
     title=N_("The reference lists every live server with its name and rank, and removes a server that stays silent"),
     failure_title=N_("The reference's list does not match the live servers."),
     why=N_("The servers elect their coordinator from this list. A server that is down must not win."),
@@ -132,8 +132,8 @@ R2 = Rule(
 )
 
 # Two server rules also apply to a reference: every request gets a reply (S1), with a timestamp and a clock (S3).
-R3 = msgspec.structs.replace(S1, number="R3", demands=("rank", "list", "heartbeat"))
-R4 = msgspec.structs.replace(S3, number="R4", demands=("clock-field", "clock-receive"))
+R3 = msgspec.structs.replace(S1, number="R3", requirements=("rank", "list", "heartbeat"))
+R4 = msgspec.structs.replace(S3, number="R4", requirements=("clock-field", "clock-receive"))
 
 REFERENCE_RULES = (R1, R3, R2, R4)
 """In dependency order."""

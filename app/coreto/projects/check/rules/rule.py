@@ -1,6 +1,6 @@
 """The rule and verdict types shared by program checks (C, S, R) and system checks (P).
 
-A rule tests assignment requirements, called `demands` in the code (see `editions`), and applies only if the selected
+A rule tests the assignment's requirements (see `editions`), and applies only if the selected
 edition has one of them. A rule with no requirements is *advice*: breaking it is fragile, never wrong. A *question* is a
 "no verdict" result, left for the teacher to decide.
 """
@@ -48,7 +48,7 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
 
     number: str
     """Such as "C6"."""
-    demands: tuple[str, ...] = ()
+    requirements: tuple[str, ...] = ()
     """The requirements that the rule tests (see `editions`); empty for advice."""
     title: str
     """A description of a program that follows the rule."""
@@ -67,7 +67,7 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     """For system rules: the defect that the tests inject into a correct system to verify that this rule detects it."""
     result: Result = "wrong"
     """The usual result if the rule is broken."""
-    excluded_by_demand: str = ""
+    excluded_by_requirement: str = ""
     """The rule does not apply in an edition that has this requirement."""
 
     # For programs.
@@ -106,7 +106,7 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
     title: str = ""
     part: str = ""
     """The parts of the assignment that the verdict concerns."""
-    demand: str = ""
+    requirement: str = msgspec.field(default="", name="demand")
     """The requirement, as the edition words it."""
     cause: str = ""
     """What happened, including the observed values."""
@@ -140,16 +140,22 @@ def applicable_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule
     """
     applicable: dict[str, Rule[J_co]] = {}
     for rule in rules:
-        has_occasion = rule.advice_for in edition.demands if rule.advice_for else applicable.keys() >= set(rule.needs)
-        is_advice = not rule.demands and has_occasion
-        if (is_advice or edition.demands.keys() & set(rule.demands)) and rule.excluded_by_demand not in edition.demands:
+        has_occasion = (
+            rule.advice_for in edition.requirements if rule.advice_for else applicable.keys() >= set(rule.needs)
+        )
+        is_advice = not rule.requirements and has_occasion
+        if (
+            is_advice or edition.requirements.keys() & set(rule.requirements)
+        ) and rule.excluded_by_requirement not in edition.requirements:
             applicable[rule.number] = rule
     return list(applicable.values())
 
 
-def parts_of(demands: Iterable[str], edition: Edition) -> str:
+def parts_of(requirements: Iterable[str], edition: Edition) -> str:
     """Return the headings of the parts that contain these requirements."""
-    parts = sorted({edition.demands[demand].part for demand in demands if demand in edition.demands})
+    parts = sorted(
+        {edition.requirements[requirement].part for requirement in requirements if requirement in edition.requirements}
+    )
     return "; ".join(map(edition.title, parts)) or _("advice, not required")
 
 

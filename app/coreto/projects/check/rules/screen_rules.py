@@ -83,7 +83,7 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
                 "The client cannot read publications in MessagePack. It does display them in this format: {format}.",
                 format=action.details["format"],
             )
-            yield Violation(sentence, evidence, demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
+            yield Violation(sentence, evidence, requirement="format", blocks=False, fix=_(USE_MESSAGEPACK))
         # A client that asks in JSON got JSON first, and may well read Coreto's usual publications instead.
         elif not (got_json and json.loads(action.details["dialect"]) == _USUAL_PUBLICATIONS):
             yield Violation(_("The client only displays publications that use its own field names."), result="differs")
@@ -157,7 +157,7 @@ def _publication_of(record: ProgramRecord, action: CheckerAction) -> tuple[Progr
 
 C10 = Rule(
     number="C10",
-    demands=("display",),
+    requirements=("display",),
     title=N_("The client shows the sender and the text, with accents, emoji and line breaks"),
     failure_title=N_("Other users' messages are not displayed as they were written."),
     why=N_("A chat that shows only what you wrote yourself is not a chat."),
@@ -222,7 +222,7 @@ def _reports_errors(record: ProgramRecord) -> Iterator[Violation]:
 
 C12 = Rule(
     number="C12",
-    demands=("publish",),
+    requirements=("publish",),
     title=N_("The client tells the user about a reply with 'erro', and keeps working"),
     failure_title=N_("The client does not handle rejected messages."),
     why=N_("Without a warning, the user believes that the message was sent."),

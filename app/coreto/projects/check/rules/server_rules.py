@@ -46,7 +46,7 @@ REQUESTING_HOPS: tuple[Hop, ...] = ("broker", "server")
 """The checker sends requests in these roles: as the broker to a server, and as a server to a reference."""
 BURST = 50
 """Number of messages that are sent in a row; all of them must be published."""
-_LATER_DEMANDS = {"publish": "publish", "message": "direct"}
+_LATER_REQUIREMENTS = {"publish": "publish", "message": "direct"}
 """The requirement for each service that a server for the first part doesn't have yet."""
 
 
@@ -69,9 +69,11 @@ def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
         sentence = _with_exit_reason(_("There was no reply to the '{service}' request.", service=service), action)
         # After a crash, the program's own error says more than any advice.
         fix = "" if action.details["ended"] else _("send a reply to every '{service}' request", service=service)
-        demand = service if service in ("rank", "list", "heartbeat") else ""
-        violation = Violation(sentence, action.evidence, demand=demand, blocks=not record.actions("working"), fix=fix)
-        yield replace(violation, due_with=_LATER_DEMANDS.get(service, ""))
+        requirement = service if service in ("rank", "list", "heartbeat") else ""
+        violation = Violation(
+            sentence, action.evidence, requirement=requirement, blocks=not record.actions("working"), fix=fix
+        )
+        yield replace(violation, due_with=_LATER_REQUIREMENTS.get(service, ""))
     for action in record.actions("no reply to nonsense"):
         service = body_of(action.evidence[0]).service
         if service:
@@ -110,7 +112,7 @@ def _with_exit_reason(sentence: str, action: CheckerAction) -> str:
 
 S1 = Rule(
     number="S1",
-    demands=("replies",),
+    requirements=("replies",),
     title=N_(
         "Every request gets a reply; a robust program also answers an unknown service, a missing field, or bytes that "
         "make no sense"
@@ -131,7 +133,7 @@ def _rejection(action: CheckerAction) -> Violation:
     else:
         sentence = _("The reply to '{service}' was not a map in MessagePack or JSON.", service=service)
         violation = Violation(sentence, action.evidence, fix=_(USE_ENCODER))
-    return replace(violation, due_with=_LATER_DEMANDS.get(service, ""), blocks=service != "message")
+    return replace(violation, due_with=_LATER_REQUIREMENTS.get(service, ""), blocks=service != "message")
 
 
 def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
@@ -147,21 +149,21 @@ def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
             )
             fields = ", ".join(f"'{field}'" for field in FIELDS.get(action.details["service"], ("user",)))
             fix = _("read {fields} from the request's 'data'", fields=fields)
-            yield Violation(sentence, action.evidence, demand="envelope", blocks=False, fix=fix)
+            yield Violation(sentence, action.evidence, requirement="envelope", blocks=False, fix=fix)
         if action.details.get("encoding") == "json":
             sentence = _("The program only accepts '{service}' in JSON. In MessagePack: {said}", **action.details)
-            yield Violation(sentence, action.evidence, demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
+            yield Violation(sentence, action.evidence, requirement="format", blocks=False, fix=_(USE_MESSAGEPACK))
     for call, reply in _answered_calls(record):
         if reply.encoding == "json":
             sentence = _("A reply was in JSON, not in MessagePack.")
-            yield Violation(sentence, call.evidence, demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
+            yield Violation(sentence, call.evidence, requirement="format", blocks=False, fix=_(USE_MESSAGEPACK))
         elif not reply.encoding:
             yield Violation(
-                _("A reply was neither MessagePack nor JSON."), call.evidence, demand="format", fix=_(USE_ENCODER)
+                _("A reply was neither MessagePack nor JSON."), call.evidence, requirement="format", fix=_(USE_ENCODER)
             )
         if reply.encoding and ("service" not in reply.fields or not isinstance(reply.fields.get("data"), dict)):
             sentence = _("A reply was not a map with 'service' and 'data'.")
-            yield Violation(sentence, call.evidence, demand="envelope", blocks=False, fix=_(USE_ENVELOPE))
+            yield Violation(sentence, call.evidence, requirement="envelope", blocks=False, fix=_(USE_ENVELOPE))
 
 
 def _has_name(listed: CheckerAction) -> bool:
@@ -188,7 +190,7 @@ def _list_violations(record: ProgramRecord) -> Iterator[Violation]:
         fix = _("reply with a list of all the stored names, in the field '{service}' of 'data'", service=service)
         if not _has_name(action):
             sentence = _("'{name}' was accepted, but is missing from the reply to '{service}'.", **action.details)
-            yield Violation(sentence, action.evidence, service, demand=service, fix=fix)
+            yield Violation(sentence, action.evidence, service, requirement=service, fix=fix)
         elif names is None:
             sentence = _("The reply to '{service}' uses a different field name for its list.", service=service)
             yield Violation(sentence, action.evidence, "data", blocks=False, fix=fix)
@@ -224,13 +226,13 @@ def _status_violations(record: ProgramRecord) -> Iterator[Violation]:
                 )
                 fix = ""
             yield Violation(
-                sentence, call.evidence, "status", due_with=_LATER_DEMANDS.get(service, ""), blocks=False, fix=fix
+                sentence, call.evidence, "status", due_with=_LATER_REQUIREMENTS.get(service, ""), blocks=False, fix=fix
             )
 
 
 S2 = Rule(
     number="S2",
-    demands=("envelope", "login", "channels", "users", "format"),
+    requirements=("envelope", "login", "channels", "users", "format"),
     title=N_("The server accepts the requests of the assignment, and answers with 'sucesso', 'OK', 'erro' or a list"),
     failure_title=N_("A reply does not follow the assignment."),
     why=N_("Other groups' clients expect the status to match exactly."),
@@ -255,10 +257,10 @@ def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
         evidence = call.evidence
         if "timestamp" not in {**reply.fields, **reply.data}:
             fix = _("add 'timestamp', the current time, to the 'data' of every reply")
-            yield Violation(_("A reply had no 'timestamp'."), evidence, "timestamp", demand="timestamp", fix=fix)
+            yield Violation(_("A reply had no 'timestamp'."), evidence, "timestamp", requirement="timestamp", fix=fix)
         if reply_clock is None:
             sentence = _("In a reply, 'clock' was missing or was not a whole number.")
-            yield Violation(sentence, evidence, "clock", demand="clock-field", fix=_(_ADD_CLOCK))
+            yield Violation(sentence, evidence, "clock", requirement="clock-field", fix=_(_ADD_CLOCK))
         elif request_clock is not None and reply_clock <= request_clock:
             sentence = _(
                 "The clock value was {asked} in the request and {got} in the reply, where it must be at least {least}.",
@@ -266,8 +268,8 @@ def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
                 got=reply_clock,
                 least=request_clock + 1,
             )
-            demand = "clock-send" if reply_clock == request_clock else "clock-receive"
-            yield Violation(sentence, evidence, "clock", demand=demand, fix=_(S3.advice))
+            requirement = "clock-send" if reply_clock == request_clock else "clock-receive"
+            yield Violation(sentence, evidence, "clock", requirement=requirement, fix=_(S3.advice))
     exit_times = [entry.time for entry in record.entries if isinstance(entry, Exited)]
     for (earlier, earlier_reply), (later, later_reply) in pairwise(_answered_calls(record)):
         before, asked, after = (
@@ -281,16 +283,18 @@ def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
                 after=after,
             )
             evidence = (*earlier.evidence[1:], *later.evidence)
-            yield Violation(sentence, evidence, "clock", demand="clock-receive", fix=_(S3.advice))
+            yield Violation(sentence, evidence, "clock", requirement="clock-receive", fix=_(S3.advice))
     for action in record.actions("published"):
         for message in _delivered_publications(record, action, action.details["token"]):
             if body_of(message).fields and b"clock" not in message.frames[-1]:
-                yield Violation(_("A publication had no 'clock'."), (message,), demand="clock-field", fix=_(_ADD_CLOCK))
+                yield Violation(
+                    _("A publication had no 'clock'."), (message,), requirement="clock-field", fix=_(_ADD_CLOCK)
+                )
 
 
 S3 = Rule(
     number="S3",
-    demands=("timestamp", "clock-field", "clock-receive"),
+    requirements=("timestamp", "clock-field", "clock-receive"),
     title=N_("Every reply has a 'timestamp' and, in later parts, a 'clock' greater than the request's"),
     failure_title=N_("A required field of a reply is missing or wrong."),
     why=N_("The reply comes after the request, so its logical clock must be greater."),
@@ -319,7 +323,7 @@ def _refuses_impossible_requests(record: ProgramRecord) -> Iterator[Violation]:
 
 S4 = Rule(
     number="S4",
-    demands=("publish", "direct"),
+    requirements=("publish", "direct"),
     title=N_(
         "The reply is 'erro' if a request names a channel or user that does not exist, or tries to create a channel "
         "that already exists"
@@ -352,21 +356,21 @@ def _publishes(record: ProgramRecord) -> Iterator[Violation]:
         topic = action.details["topic"]
         user = action.details["user"]
         tokens = action.details["tokens"].split(",")
-        demand = "direct" if action.details["service"] == "message" else "publish"
+        requirement = "direct" if action.details["service"] == "message" else "publish"
         delivered = [
             publications[0] for token in tokens if (publications := _delivered_publications(record, action, token))
         ]
         # A new PUB socket may lose its first messages, so tolerate losing fewer than half. S6 allows no loss.
         if len(delivered) <= len(tokens) / 2:
             violation = _why_not_delivered(record, topic, tokens[-1]) if not delivered else next(_publishes_all(record))
-            yield replace(violation, demand=demand, blocks=demand == "publish")
+            yield replace(violation, requirement=requirement, blocks=requirement == "publish")
         elif user.encode() not in b"".join(delivered[0].frames):
             sentence = _("The publication does not include its sender, '{user}'.", user=user)
             fix = _("include the sender's name in the publication")
-            yield Violation(sentence, (delivered[0],), "user", demand="display", blocks=False, fix=fix)
+            yield Violation(sentence, (delivered[0],), "user", requirement="display", blocks=False, fix=fix)
         elif body_of(delivered[0]).encoding != "msgpack":
             sentence = _("A publication was not in MessagePack.")
-            yield Violation(sentence, (delivered[0],), demand="format", blocks=False, fix=_(USE_MESSAGEPACK))
+            yield Violation(sentence, (delivered[0],), requirement="format", blocks=False, fix=_(USE_MESSAGEPACK))
     if record.actions("direct refused"):
         yield Violation(_("The server accepted no direct message, so none could be published."), result="no verdict")
 
@@ -396,7 +400,7 @@ def _why_not_delivered(record: ProgramRecord, topic: str, token: str) -> Violati
 
 S5 = Rule(
     number="S5",
-    demands=("publish", "direct", "display"),
+    requirements=("publish", "direct", "display"),
     title=N_("The server publishes each message on the topic of its channel or recipient, with sender and text"),
     failure_title=N_("A message is not published correctly."),
     why=N_("Clients subscribe only to the topics of their channels and to the topic with their own name."),
@@ -432,7 +436,7 @@ def _publishes_all(record: ProgramRecord) -> Iterator[Violation]:
 
 S6 = Rule(
     number="S6",
-    demands=("publish",),
+    requirements=("publish",),
     title=N_("All 50 messages that were answered with 'OK' arrive"),
     failure_title=N_("Messages are lost after being acknowledged with 'OK'."),
     why=N_(
@@ -465,7 +469,7 @@ def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
     )
     if lost_kind == "messages":
         sentence = _("After the server was restarted, the messages were neither in 'history' nor in its files.")
-        yield Violation(sentence, demand="message-storage", fix=fix)
+        yield Violation(sentence, requirement="message-storage", fix=fix)
     elif lost_kind:
         sentence = _(
             "After the server was restarted, '{name}' was missing from '{service}'.",
@@ -481,7 +485,7 @@ def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
 
 S10 = Rule(
     number="S10",
-    demands=("storage", "message-storage"),
+    requirements=("storage", "message-storage"),
     title=N_("After a restart, users, channels and messages are still there"),
     failure_title=N_("The server forgets everything when it stops."),
     why=N_("A server can crash without a chance to save, so everything it has acknowledged must already be on disk."),

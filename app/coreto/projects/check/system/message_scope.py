@@ -16,7 +16,7 @@ from coreto.projects.tap.meaning.content import Message
 class MessageScope(NamedTuple):
     """A group's messages, classified by how the assignment applies to them."""
 
-    demanded: list[Message]
+    required: list[Message]
     """The requirement clearly covers these, so a violation is `wrong`."""
     ambiguous: list[Message]
     """The assignment is ambiguous about these, so a violation is only `differs`. Examples: replication (whose format is
@@ -30,13 +30,13 @@ def relays_of(facts: Facts) -> set[str]:
     return {*facts.hosts_with_role("broker"), *facts.hosts_with_role("proxy")}
 
 
-def scope_of(facts: Facts, demanded: list[Message]) -> MessageScope:
-    """Classify all messages. The rule supplies the `demanded` ones; the rest are signals or ambiguous."""
-    demanded_numbers = {message.number for message in demanded}
+def scope_of(facts: Facts, required: list[Message]) -> MessageScope:
+    """Classify all messages. The rule supplies the `required` ones; the rest are signals or ambiguous."""
+    required_numbers = {message.number for message in required}
     relays = relays_of(facts)
-    scope = MessageScope(demanded, ambiguous=[], signals=[])
+    scope = MessageScope(required, ambiguous=[], signals=[])
     for message in facts.all_messages:
-        if message.number in demanded_numbers or message.wire.origin is not None or message.sender == VISITOR:
+        if message.number in required_numbers or message.wire.origin is not None or message.sender == VISITOR:
             continue
         stays_at_relay = (
             message.receiver in relays and message.pattern != "publication" and not message.wire.was_forwarded

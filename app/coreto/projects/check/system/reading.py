@@ -161,7 +161,7 @@ def _reply_rows(facts: Facts) -> Iterator[MeaningRow]:
 
 
 def _clock_rows(facts: Facts) -> Iterator[MeaningRow]:
-    if "clock-field" not in facts.edition.demands:
+    if "clock-field" not in facts.edition.requirements:
         return
     field_by_message = {}
     for message in facts.clocked_messages:

@@ -166,7 +166,7 @@ class Recording:
             on_message=self.traffic.add,
             protos=protos,
             corrections=self.corrections,
-            has_direct="direct" in record.edition.demands,
+            has_direct="direct" in record.edition.requirements,
         )
 
     @classmethod

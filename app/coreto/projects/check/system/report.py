@@ -145,7 +145,8 @@ def judge(
     # 3. Apply the rules, and sort them by the parts of the assignment.
     conclusion_by_rule = conclusions(facts, reading, uncorrected_facts)
     rules = sorted(
-        conclusion_by_rule, key=lambda rule: edition.demands[rule.demands[0]].part if rule.demands else PARTS_MAX
+        conclusion_by_rule,
+        key=lambda rule: edition.requirements[rule.requirements[0]].part if rule.requirements else PARTS_MAX,
     )
     verdicts = tuple(
         _verdict(rule, _after_correction(rule, conclusion_by_rule[rule], new_meanings), facts) for rule in rules
@@ -209,8 +210,8 @@ def _verdict(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> SystemVe
         rule=rule.number,
         result=conclusion.result,
         title=_(rule.title),
-        part=parts_of(rule.demands, facts.edition),
-        demand=facts.edition.cite(rule.demands[0]) if rule.demands else "",
+        part=parts_of(rule.requirements, facts.edition),
+        requirement=facts.edition.cite(rule.requirements[0]) if rule.requirements else "",
         fix=conclusion.fix,
         rows=tuple(conclusion.rows),
         cause=printable(conclusion.sentence, 3 * LINE_MAX),
@@ -262,7 +263,7 @@ def _remarks(facts: Facts) -> Iterator[str]:
     requests = [call.request for calls in facts.bots.values() for call in calls]
     if (
         requests
-        and "envelope" not in facts.edition.demands
+        and "envelope" not in facts.edition.requirements
         and all(message.value_of("service") and message.value_of("data") for message in requests)
     ):
         yield _(

@@ -165,7 +165,7 @@ class ClientFacts(Timeline):
         calls_by_sender: dict[str, list[ClientCall]] = defaultdict(list)
         for call in self.calls:
             calls_by_sender[call.request.sender].append(call)
-        needs_no_person = "envelope" not in self.edition.demands
+        needs_no_person = "envelope" not in self.edition.requirements
         bots = {}
         for name, calls in sorted(calls_by_sender.items()):
             goes_on_by_itself = any(call.purpose == "publish" for call in calls) or (needs_no_person and len(calls) > 1)

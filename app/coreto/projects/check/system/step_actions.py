@@ -102,7 +102,7 @@ class CheckClient:
     def __init__(self, system: RunningSystem, recording: Recording, report_progress: Callable[[str], None]) -> None:
         self._system = system
         self._record = recording.record
-        self._demands = self._record.edition.demands
+        self._requirements = self._record.edition.requirements
         self._numbers = self._record.edition.numbers
         self._report_progress = report_progress
         self._sent_count = 0
@@ -192,7 +192,7 @@ class CheckClient:
             (call.request.sender, call.channel): call for call in posts if not MARK.search(call.channel)
         }
         models = [(call, call.channel) for call in list(calls_by_client_and_channel.values())[:MODELS_MAX]]
-        if posts and "display" in self._demands:
+        if posts and "display" in self._requirements:
             models += self._models_for_subscribers(posts)
         if models:
             return models
@@ -285,7 +285,7 @@ class CheckClient:
         if model and (leaf := facts.meaning.clock(model.wire)) and leaf.path[:-1] in ((), ("data",)):
             container = data if leaf.path[:-1] else message
             container[leaf.key] = self._clock + lead
-        is_json = model.wire.format == "json" if model else "format" not in self._demands
+        is_json = model.wire.format == "json" if model else "format" not in self._requirements
         body = json.dumps(message).encode() if is_json else msgpack.packb(message, datetime=True)
         return self._system.send_request(target, [body], QUIET_SECONDS)
 
@@ -303,7 +303,9 @@ class CheckClient:
             (
                 request
                 for request in group_requests
-                if request not in refused_requests or request.wire.format != "json" or "format" not in self._demands
+                if request not in refused_requests
+                or request.wire.format != "json"
+                or "format" not in self._requirements
             ),
             # Prefer an accepted request, then one with a clock, then one to the same host.
             key=lambda request: (
@@ -322,7 +324,7 @@ class CheckClient:
         facts = self._facts
         current_outage = facts.outages[-1] if facts.outages and facts.outages[-1].until == facts.now else None
         if (
-            "list" not in self._demands
+            "list" not in self._requirements
             or facts.reference in facts.exited_containers
             or any(map(facts.first_list_without, facts.outages))
         ):
@@ -332,7 +334,7 @@ class CheckClient:
         for server, server_requests in facts.requests_to_reference.items():
             if server != dead_server:
                 requests += server_requests
-        if requests and "envelope" in self._demands and requests[0].value_of("service"):
+        if requests and "envelope" in self._requirements and requests[0].value_of("service"):
             self._ask_by_name(RequestTarget(facts.reference, requests[0].wire.port), "list", {}, lead)
             return
         # Only a real request for the list is repeated. Some references answer a heartbeat with the list, but the

@@ -85,9 +85,9 @@ class SystemSteps(CheckClient):
         if not self._facts.servers:
             return
         self._subscribe_to_all_topics()
-        if "envelope" in self._demands:
+        if "envelope" in self._requirements:
             self._act_as_a_person()
-        if "publish" in self._demands:
+        if "publish" in self._requirements:
             self._wait_until(QUIET_SECONDS, lambda: bool(self._facts.calls_for("publish")))
         self._subscribe_to_all_topics()  # in case the proxy's port was not yet known at the first try
         self._report_progress(_("sending messages"))
@@ -162,9 +162,9 @@ class SystemSteps(CheckClient):
             ("users", {}),
             ("channels", {}),
         ]
-        if "publish" in self._demands:
+        if "publish" in self._requirements:
             requests.append(("publish", {"user": PERSON, "channel": CHANNEL, "message": ""}))
-        if "direct" in self._demands:
+        if "direct" in self._requirements:
             requests += [("login", {"user": FRIEND}), ("message", {"src": FRIEND, "dst": PERSON, "message": ""})]
             requests.append(("message", {"src": FRIEND, "dst": NOBODY, "message": ""}))
         if (frontend := self._frontend()) is not None:
@@ -197,9 +197,11 @@ class SystemSteps(CheckClient):
         """Return how many requests each server must answer to complete three heartbeat or clock sync intervals. Double
         the number if the observed intervals seem longer than required."""
         intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
-        longest_interval = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
+        longest_interval = max(
+            [2, *(number or 0 for requirement, number in intervals.items() if requirement in self._requirements)]
+        )
         facts = self._facts
-        heartbeat_interval = (intervals["heartbeat"] or 0) if "heartbeat" in self._demands else 0
+        heartbeat_interval = (intervals["heartbeat"] or 0) if "heartbeat" in self._requirements else 0
         heartbeats_by_server = {server: facts.heartbeats(server) for server in facts.servers if heartbeat_interval}
         gaps = []
         for server, heartbeats in heartbeats_by_server.items():
@@ -213,7 +215,7 @@ class SystemSteps(CheckClient):
         )
         followers = len(facts.servers) - 1
         # Likewise for time requests (`RarelyAsksTime`): two followers should have sent six in total.
-        asks_rarely = "clock-sync" in self._demands and 0 < len(facts.time_requests) < 3 * followers
+        asks_rarely = "clock-sync" in self._requirements and 0 < len(facts.time_requests) < 3 * followers
         # Such servers get 66 requests. The `+ 1` allows for a background thread that lags by one request.
         return (longest_interval + 1) * (6 if beats_rarely or asks_rarely else 3)
 
@@ -289,7 +291,7 @@ class SystemSteps(CheckClient):
         self._perform("restart", victim)
         since = self._record.actions[-1].time
         # P30 watches the restarted server for three intervals between time requests.
-        request_count = 3 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
+        request_count = 3 * (self._numbers.sync_messages or 0) + 2 if "election" in self._requirements else 3
         self._send_requests_until(WORK_SECONDS, lambda: self._have_answered([victim], request_count, since))
 
     def _try_the_election_again(self) -> None:
@@ -300,7 +302,7 @@ class SystemSteps(CheckClient):
         Restarting a server while the others are listening resolves that race and takes only seconds, so try it before
         another long outage.
         """
-        if "election" not in self._demands:
+        if "election" not in self._requirements:
             return
         for _try in range(min(len(self._facts.servers), 3) + 1):
             facts = self._facts
@@ -354,7 +356,12 @@ class SystemSteps(CheckClient):
             for server in facts.servers
             if server not in facts.exited_containers and facts.requests_to_reference[server]
         ]
-        if "list" not in self._demands or "envelope" in self._demands or facts.server_listings or len(live_servers) < 2:
+        if (
+            "list" not in self._requirements
+            or "envelope" in self._requirements
+            or facts.server_listings
+            or len(live_servers) < 2
+        ):
             return
         self._guess_list_request(live_servers[0])
         since = self._system.now()
@@ -427,7 +434,7 @@ class SystemSteps(CheckClient):
         """
         since, until = self._facts.synchronised_span
         time_sources = {request.receiver for request in self._facts.time_exchanges(since, until)}
-        if "clock-sync" not in self._demands or self._facts.coordinator(until) not in time_sources:
+        if "clock-sync" not in self._requirements or self._facts.coordinator(until) not in time_sources:
             return
         self._report_progress(_("shifting the coordinator's time"))
         self._send_requests_until(SETTLE_SECONDS, lambda: bool(time_shift.time_replies(self._facts)))
@@ -471,7 +478,7 @@ class SystemSteps(CheckClient):
 
     def _bots_have_cycled(self) -> bool:
         """Whether each working bot has sent more than two bursts of messages, so that its cycle can be judged."""
-        if "bot-cycle" not in self._demands:
+        if "bot-cycle" not in self._requirements:
             return True
         facts = self._facts
         now = self._system.now()
@@ -488,7 +495,7 @@ class SystemSteps(CheckClient):
         """Whether each server has sent `count` heartbeats or is overdue. Always true if the edition ties heartbeats to
         a message count, since the checker has already sent enough messages."""
         facts = self._facts
-        if "heartbeat" not in self._demands or self._numbers.heartbeat_messages or not facts.reference:
+        if "heartbeat" not in self._requirements or self._numbers.heartbeat_messages or not facts.reference:
             return True
         first_request_times = [
             served_calls[0].request.time for server in facts.servers if (served_calls := facts.answered_calls(server))
@@ -509,7 +516,7 @@ class SystemSteps(CheckClient):
 
         Each server must have sent two more heartbeats, or left a gap twice as long as it did under heavy traffic.
         """
-        if "heartbeat" not in self._demands or not self._numbers.heartbeat_messages:
+        if "heartbeat" not in self._requirements or not self._numbers.heartbeat_messages:
             return True
         for server in self._facts.servers:
             times = [heartbeat.time for heartbeat in self._facts.heartbeats(server)]
@@ -532,7 +539,7 @@ class SystemSteps(CheckClient):
             calls[-1] for name, calls in facts.bots.items() if name not in facts.exited_containers and calls[-1].reply
         ]
         # After 10 s of silence, keep waiting until 30 s, when the rule considers the bot stopped.
-        return "bot-cycle" in self._demands and any(
+        return "bot-cycle" in self._requirements and any(
             SILENT_SECONDS / 3 < now - call.time <= SILENT_SECONDS + 1 for call in last_calls
         )
 
@@ -540,9 +547,9 @@ class SystemSteps(CheckClient):
         """Whether enough time has passed that no expected message can still be in an output buffer."""
         facts = self._facts
         printouts = []
-        if "display" in self._demands and "envelope" not in self._demands:
+        if "display" in self._requirements and "envelope" not in self._requirements:
             printouts += [printed_messages.printed_publications(facts, name) for name in facts.bots]
-        if "printing" in self._demands:
+        if "printing" in self._requirements:
             printouts += printed_messages.printed_exchanges(facts)
         # Three missing messages of one kind decide the rule, regardless of those still pending.
         is_undecided = any(printout.waiting and len(printout.missing) < 3 for printout in printouts)
@@ -553,7 +560,7 @@ class SystemSteps(CheckClient):
         server."""
         facts = self._facts
         written_calls = [call for call in marked_writes(facts) if call.time < facts.first_fault_time]
-        if "replication" in self._demands and written_calls:
+        if "replication" in self._requirements and written_calls:
             # A server may have joined the others only after the first messages.
             halfway_time = written_calls[len(written_calls) // 2].time
             later_calls = [call for call in written_calls if call.purpose != "publish" or call.time >= halfway_time]
@@ -566,7 +573,7 @@ class SystemSteps(CheckClient):
 
     def _replicates(self) -> bool:
         """Whether the edition requires replication, and the writes from before the first fault reached every server."""
-        return "replication" in self._demands and bool(self._facts.marked_posts()) and self._all_is_stored()
+        return "replication" in self._requirements and bool(self._facts.marked_posts()) and self._all_is_stored()
 
     def _has_replicated_again(self) -> bool:
         """Whether the messages that were sent after a restart have reached every server."""
@@ -583,7 +590,7 @@ class SystemSteps(CheckClient):
         outage = facts.kill_outages[-1]
         if not self._have_answered(facts.survivors_of(outage), 3, outage.since):
             return outage.seconds > OUTAGE_SECONDS
-        if "election" in self._demands and not self._election_is_understood(outage):
+        if "election" in self._requirements and not self._election_is_understood(outage):
             return False
         if len(facts.kill_outages) > 1:
             return True  # everything else was observed during the first outage
@@ -591,7 +598,7 @@ class SystemSteps(CheckClient):
         is_known = any(
             outage.name in facts.meaning.servers_in(reply.wire) for _request, reply in facts.server_listings[-2:]
         )
-        if "list" in self._demands and is_known and not facts.first_list_without(outage):
+        if "list" in self._requirements and is_known and not facts.first_list_without(outage):
             return False
         calls_of_active_bots = [
             calls for name, calls in facts.bots.items() if calls[-1].time > outage.since - QUIET_SECONDS
@@ -599,7 +606,7 @@ class SystemSteps(CheckClient):
         bots_go_on = [
             sum(call.time > outage.died_at and call.is_accepted for call in calls) > 2 for calls in calls_of_active_bots
         ]
-        if outage.seconds > SETTLE_SECONDS or "availability" not in self._demands:
+        if outage.seconds > SETTLE_SECONDS or "availability" not in self._requirements:
             return True
         standstill_seconds, _first_call = facts.longest_standstill(outage)
         # A system that stalled for more than half the outage may just be slow to recover, so allow more time.

@@ -157,7 +157,7 @@ class Timeline:
     @property
     def has_fixed_names(self) -> bool:
         """Whether the edition prescribes service and field names, as 2025 does."""
-        return "envelope" in self.edition.demands
+        return "envelope" in self.edition.requirements
 
     @cached_property
     def summary(self) -> Summary:

@@ -20,8 +20,8 @@ class Program:
         self.last = {}
         """The message that it received last."""
 
-    def must(self, demand):
-        return demand in self.world.demands
+    def must(self, requirement):
+        return requirement in self.world.requirements
 
     def start(self):
         pass

@@ -158,13 +158,13 @@ class World:
 
     def __init__(self, edition, chance, servers, codec, classes):
         """`classes(name)` returns the class of a container's program, and the one that it changes to later."""
-        self.demands, self.chance, self.codec, self.classes = edition.demands, chance, codec, classes
+        self.requirements, self.chance, self.codec, self.classes = edition.requirements, chance, codec, classes
         self.time, self.packets, self.timers, self.order = BEGAN, [_HEADER], [], count()
         self.running, self.disks, self.links, self.topics = {}, {}, {}, {}
         self.turns, self.publications, self.cut = deque(), deque(), set()
         self.overwrites = {}
         self.servers = self.server_names(servers)
-        middle = ["broker", *["proxy"] * ("proxy" in self.demands), *["reference"] * ("rank" in self.demands)]
+        middle = ["broker", *["proxy"] * ("proxy" in self.requirements), *["reference"] * ("rank" in self.requirements)]
         names = [name for name in (*middle, *self.servers, *self.bots, *self.interactive) if name not in self.absent]
         self.addresses = {name: bytes([10, 0, 0, place + 2]) for place, name in enumerate([*names, VISITOR])}
         mounts = {name: {"/data": f"volume:{self.volume(name)}"} for name in self.servers}

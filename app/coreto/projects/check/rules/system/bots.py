@@ -57,12 +57,12 @@ def has_proxy(facts: Facts) -> Conclusion:
     is_plain = bool(proxies) and not (facts.endpoint_of("XSUB") or facts.endpoint_of("XPUB"))
     sockets = ("SUB", "PUB") if is_plain else ("XSUB", "XPUB")
     endpoints = {}
-    for socket, demanded_port in zip(sockets, (numbers.xsub_port, numbers.xpub_port), strict=True):
+    for socket, required_port in zip(sockets, (numbers.xsub_port, numbers.xpub_port), strict=True):
         if not (endpoint := facts.endpoint_of(socket)):
             continue
         endpoints[socket] = endpoint
-        has_demanded_port = f"{socket} :{demanded_port}" in facts.hosts[endpoint.host].sockets
-        if demanded_port and endpoint.port != demanded_port and not has_demanded_port:
+        has_required_port = f"{socket} :{required_port}" in facts.hosts[endpoint.host].sockets
+        if required_port and endpoint.port != required_port and not has_required_port:
             sentence = _("{name} has {socket} on port {port}.", name=endpoint.host, socket=socket, port=endpoint.port)
             return wrong(sentence, *facts.subscriptions[:1])
     if len(endpoints) < len(sockets):
@@ -238,7 +238,7 @@ def _posts_before_first_fault(facts: Facts, name: str) -> list[ClientCall]:
 
 def subscribes(facts: Facts) -> Conclusion:
     """Check that each bot subscribes: to its own name if the assignment has direct messages, else to a channel."""
-    judge = _subscribes_to_itself if "direct" in facts.edition.demands else _subscribes_to_a_channel
+    judge = _subscribes_to_itself if "direct" in facts.edition.requirements else _subscribes_to_a_channel
     return worst(judge(facts, name) for name in facts.bots) or ok_if_enough([], needs="P3")
 
 

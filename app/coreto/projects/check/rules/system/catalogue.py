@@ -1,8 +1,8 @@
 """The list of rules about a group's whole system, P1 to P35.
 
 Each entry has a rule's texts, and names the function that judges it. `rules.rule.Rule` explains the fields. The strings
-in `demands` are keys of an edition's file. Those in `findings` and `contradicted_by` are codes of the tap's findings,
-and `planted_defect` names a faulty system that the tests build.
+in `requirements` are keys of an edition's file. Those in `findings` and `contradicted_by` are codes of the tap's
+findings, and `planted_defect` names a faulty system that the tests build.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _CONNECTING = ("unresolved", "wrong_socket", "not_zeromq", "refused", "mixed_for
 RULES: tuple[SystemRule, ...] = (
     Rule(
         number="P1",
-        demands=("compose",),
+        requirements=("compose",),
         title=N_("The containers start, and keep running"),
         judge=messages.starts,
         why=N_("A system that does not start cannot be demonstrated or graded."),
@@ -43,7 +43,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P2",
-        demands=("zeromq",),
+        requirements=("zeromq",),
         title=N_("The programs use ZeroMQ"),
         judge=messages.speaks_zeromq,
         unexamined=N_("non-ZeroMQ traffic"),
@@ -53,7 +53,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P3",
-        demands=("replicas",),
+        requirements=("replicas",),
         title=N_("There are enough servers and bots"),
         judge=messages.has_replicas,
         unexamined=N_("whether the programs are written in different languages"),
@@ -66,7 +66,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P4",
-        demands=("replies",),
+        requirements=("replies",),
         title=N_("The servers answer requests"),
         judge=requests.answers,
         judges_each=("server",),
@@ -84,7 +84,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P5",
-        demands=("login",),
+        requirements=("login",),
         title=N_("Each client logs in"),
         judge=requests.logs_in,
         judges_each=("client",),
@@ -97,7 +97,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P6",
-        demands=("channels",),
+        requirements=("channels",),
         title=N_("Channels can be created and listed"),
         judge=requests.lists_channels,
         judges_each=("server",),
@@ -109,7 +109,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P7",
-        demands=("users",),
+        requirements=("users",),
         title=N_("Users can be listed"),
         judge=requests.lists_users,
         judges_each=("server",),
@@ -121,7 +121,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P8",
-        demands=("envelope",),
+        requirements=("envelope",),
         title=N_("Services and fields have the names of the assignment"),
         judge=messages.has_envelope,
         unexamined=N_("field values, messages between servers, and the structure of publications"),
@@ -131,7 +131,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P9",
-        demands=("format",),
+        requirements=("format",),
         title=N_("Messages have an allowed format"),
         judge=messages.has_format,
         why=N_("A program that expects the agreed format cannot read messages in any other format."),
@@ -144,7 +144,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P10",
-        demands=("timestamp",),
+        requirements=("timestamp",),
         title=N_("Messages have a timestamp"),
         judge=messages.has_timestamps,
         unexamined=N_("whether each timestamp is the exact send time"),
@@ -154,7 +154,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P11",
-        demands=("storage",),
+        requirements=("storage",),
         title=N_("Logins and channels are stored on disk"),
         judge=data.stores_names,
         judges_each=("server",),
@@ -166,7 +166,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P12",
-        demands=("own-files",),
+        requirements=("own-files",),
         title=N_("Each server has its own files"),
         judge=data.has_own_files,
         judges_each=("server",),
@@ -177,7 +177,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P13",
-        demands=("proxy",),
+        requirements=("proxy",),
         title=N_("A proxy carries the publications, on the right ports"),
         judge=bots.has_proxy,
         contradicted_by=("wrong_socket",),
@@ -192,7 +192,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P14",
-        demands=("publish",),
+        requirements=("publish",),
         title=N_("Messages are published on their channel's topic"),
         judge=bots.publishes,
         judges_each=("server",),
@@ -207,7 +207,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P15",
-        demands=("direct",),
+        requirements=("direct",),
         title=N_("Direct messages are published on their recipient's topic"),
         judge=bots.delivers_directly,
         judges_each=("server",),
@@ -223,7 +223,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P16",
-        demands=("subscribe",),
+        requirements=("subscribe",),
         title=N_("Bots subscribe"),
         judge=bots.subscribes,
         judges_each=("client",),
@@ -238,7 +238,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P17",
-        demands=("display",),
+        requirements=("display",),
         title=N_("Bots print what they receive"),
         judge=screens.displays,
         judges_each=("client",),
@@ -247,11 +247,11 @@ RULES: tuple[SystemRule, ...] = (
         why=N_("The log is the only place where you can see that a publication arrived."),
         advice=N_("print the channel, the text, and the send and receive times, and flush the output (`python -u`)"),
         planted_defect="NoDisplay",
-        excluded_by_demand="envelope",
+        excluded_by_requirement="envelope",
     ),
     Rule(
         number="P18",
-        demands=("bot-channels",),
+        requirements=("bot-channels",),
         title=N_("Bots create channels"),
         judge=bots.creates_channels,
         judges_each=("client",),
@@ -264,7 +264,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P19",
-        demands=("bot-cycle",),
+        requirements=("bot-cycle",),
         title=N_("Bots send their messages in cycles"),
         judge=bots.sends_in_cycles,
         judges_each=("client",),
@@ -279,7 +279,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P20",
-        demands=("message-storage",),
+        requirements=("message-storage",),
         title=N_("Messages are stored on disk"),
         judge=data.stores_messages,
         judges_each=("server",),
@@ -291,7 +291,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P21",
-        demands=("clock-field",),
+        requirements=("clock-field",),
         title=N_("Messages have a logical clock"),
         judge=clocks.has_clock,
         why=N_("A message without the logical clock breaks the chain of cause and effect."),
@@ -300,7 +300,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P22",
-        demands=("clock-send",),
+        requirements=("clock-send",),
         title=N_("The logical clock increases with every message"),
         judge=clocks.increments_clock,
         judges_each=("client", "server"),
@@ -313,7 +313,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P23",
-        demands=("clock-receive",),
+        requirements=("clock-receive",),
         title=N_("A received clock value is taken into account"),
         judge=clocks.takes_maximum,
         judges_each=("client", "server"),
@@ -329,7 +329,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P24",
-        demands=("rank",),
+        requirements=("rank",),
         title=N_("Each server gets its own rank from the reference"),
         judge=reference.has_ranks,
         judges_each=("server",),
@@ -345,7 +345,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P25",
-        demands=("list",),
+        requirements=("list",),
         title=N_("The reference lists the servers that are alive"),
         judge=reference.keeps_list,
         unexamined=N_("whether the listed ranks match the assigned ones"),
@@ -361,7 +361,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P26",
-        demands=("heartbeat",),
+        requirements=("heartbeat",),
         title=N_("Servers send heartbeats"),
         judge=reference.sends_heartbeats,
         judges_each=("server",),
@@ -377,7 +377,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P27",
-        demands=("clock-sync",),
+        requirements=("clock-sync",),
         title=N_("Servers ask the coordinator for the time"),
         judge=synchronisation.asks_for_time,
         judges_each=("server",),
@@ -398,7 +398,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P28",
-        demands=("election",),
+        requirements=("election",),
         title=N_("The survivors elect a new coordinator"),
         judge=election.elects,
         unexamined=N_("how the winner is chosen, and two simultaneous crashes"),
@@ -412,7 +412,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P29",
-        demands=("announcement",),
+        requirements=("announcement",),
         title=N_("The coordinator is announced on 'servers'"),
         judge=election.announces,
         unexamined=N_("whether each server accepts the announcement"),
@@ -426,7 +426,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P30",
-        demands=("election",),
+        requirements=("election",),
         title=N_("There is one coordinator after the dead one returns"),
         judge=election.keeps_one_coordinator,
         unexamined=N_("restarts at other times, and network partitions"),
@@ -440,7 +440,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P31",
-        demands=("replication",),
+        requirements=("replication",),
         title=N_("Every server stores every message"),
         judge=data.replicates,
         judges_each=("server",),
@@ -457,7 +457,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P32",
-        demands=("replication",),
+        requirements=("replication",),
         title=N_("A server that was down catches up"),
         judge=data.catches_up,
         unexamined=N_("logins and channels created while the server was down"),
@@ -468,7 +468,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P33",
-        demands=("availability",),
+        requirements=("availability",),
         title=N_("The bots go on when a server dies"),
         judge=availability.stays_available,
         judges_each=("client",),
@@ -486,7 +486,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P34",
-        demands=("printing",),
+        requirements=("printing",),
         title=N_("Clients and servers print each message in full"),
         judge=screens.prints_messages,
         judges_each=("client", "server"),
@@ -497,7 +497,7 @@ RULES: tuple[SystemRule, ...] = (
     ),
     Rule(
         number="P35",
-        demands=("members",),
+        requirements=("members",),
         title=N_("There are enough servers and clients for the size of the group"),
         judge=messages.has_replicas_for_members,
         unexamined=N_("whether the programs are written in different languages"),
@@ -513,5 +513,7 @@ SYSTEM_RULES = {rule.number: rule for rule in RULES}
 def rules_of(edition: Edition) -> list[SystemRule]:
     """Return an edition's rules. The group-size rule applies only if the teacher supplied the size."""
     return [
-        rule for rule in applicable_rules(RULES, edition) if rule.demands != ("members",) or edition.numbers.members
+        rule
+        for rule in applicable_rules(RULES, edition)
+        if rule.requirements != ("members",) or edition.numbers.members
     ]

@@ -74,7 +74,7 @@ def has_clock(facts: Facts) -> Conclusion:
     # `has_field` also accepts messages that merely might have a clock. Count only definite ones as evidence.
     certain_messages = [
         clocked_message
-        for clocked_message in fully_decoded([*scope.demanded, *scope.ambiguous])
+        for clocked_message in fully_decoded([*scope.required, *scope.ambiguous])
         if facts.clock_of(clocked_message) is not None
     ]
     uncertain_count = conclusion.cases - len(certain_messages)
@@ -144,7 +144,7 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
         reply 7, heartbeat 7; reply 9, heartbeat 9    no verdict: a timestamp is reused, or lags far behind
     """
     scope = scope_of(facts, facts.clocked_messages)
-    messages = [message for message in (*scope.demanded, *scope.ambiguous) if message.time <= facts.end]
+    messages = [message for message in (*scope.required, *scope.ambiguous) if message.time <= facts.end]
     relays = relays_of(facts)
     # Skip replicated messages and those sent by a broker or proxy: they may legitimately keep the original Lamport
     # timestamp.
@@ -161,7 +161,7 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
         )
         # If the assignment clearly requires a clock in this message, this may be a mistake, so the teacher must look.
         # Otherwise the assignment leaves it open.
-        conclude = question if violations[0].later in scope.demanded else differs
+        conclude = question if violations[0].later in scope.required else differs
         return conclude(sentence, *violations[0])
     if violations := _systematic_violations(facts, cases, falls, ORDER_SHARE):
         sentence = (
@@ -221,8 +221,8 @@ def takes_maximum(facts: Facts) -> Conclusion:
     violations = _systematic_violations(facts, cases, [pair for pair in cases if not clock_rises(facts, pair)])
     # Only the edition with fixed field names requires the reference to keep a logical clock. In the others, a violation
     # confined to the reference is only `differs`.
-    demanded = [pair for pair in violations if facts.has_fixed_names or pair.later.sender != facts.reference]
-    if violations := demanded or violations:
+    required = [pair for pair in violations if facts.has_fixed_names or pair.later.sender != facts.reference]
+    if violations := required or violations:
         received, sent = violations[0]
         sentence = _(
             "{name} received clock value {first} and then sent {second}. Occurrences: {count}.",
@@ -231,7 +231,7 @@ def takes_maximum(facts: Facts) -> Conclusion:
             second=facts.clock_of(sent),
             count=_count_of_first_sender(violations),
         )
-        return _wrong_with_examples(sentence, violations)._replace(result="wrong" if demanded else "differs")
+        return _wrong_with_examples(sentence, violations)._replace(result="wrong" if required else "differs")
     if untested := _busy_programs(facts) - {sent.sender for _received, sent in cases}:
         return question(
             _(

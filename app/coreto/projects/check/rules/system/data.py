@@ -451,7 +451,7 @@ def _forgot_after_outage(
     texts_on_other_servers = texts_found_in(
         scan for scan in disk_scans(facts, since=outage.since) if scan.server != outage.name
     )
-    can_compare = purpose == "publish" and "replication" in facts.edition.demands and facts.survivors_of(outage)
+    can_compare = purpose == "publish" and "replication" in facts.edition.requirements and facts.survivors_of(outage)
     may_keep_only_the_latest = can_compare and not texts_before & texts_on_other_servers
     conclusion = wrong(
         sentence, lines=_file_lines(facts), time=scans_after[0].time, fix=_("read the file when the server starts")

@@ -1,6 +1,6 @@
 """Helpers for the rules that apply to every message: format (P9), timestamp (P10) and logical clock (P21).
 
-`MessageScope` sorts the messages into three groups. A missing field gives the result `wrong` for `demanded` messages,
+`MessageScope` sorts the messages into three groups. A missing field gives the result `wrong` for `required` messages,
 but only `differs` for `ambiguous` ones, where the assignment is unclear. `signals`, such as a worker's READY, cannot
 carry fields. They are reported as `Skipped`, as are messages that cannot be decoded.
 """
@@ -63,7 +63,7 @@ def _can_be_read_as(format_: str, body: bytes) -> bool:
     return True
 
 
-def not_clearly_demanded(sentence: str, *messages: Message) -> Conclusion:
+def not_clearly_required(sentence: str, *messages: Message) -> Conclusion:
     return differs(sentence + " " + _("The assignment does not clearly require this for these messages."), *messages)
 
 
@@ -71,19 +71,19 @@ def signals_left_out(scope: MessageScope) -> list[Skipped]:
     return [Skipped(_("the broker's signals, such as READY"), len(scope.signals))]
 
 
-def undecoded(facts: Facts, messages: list[Message], demanded: list[Message]) -> Skipped:
+def undecoded(facts: Facts, messages: list[Message], required: list[Message]) -> Skipped:
     """Return a `Skipped` entry for messages that could not be decoded well enough to evaluate.
 
-    They can affect the verdict only if they make up most of a program's `demanded` messages of one kind. Otherwise, or
+    They can affect the verdict only if they make up most of a program's `required` messages of one kind. Otherwise, or
     if just one or two were misread as another format, the decoded messages are considered representative.
     """
 
     def kind(message: Message) -> tuple[str, str, str]:
         return message.author, message.pattern, facts.purpose(message)
 
-    doubtful = set(messages).intersection(demanded)
+    doubtful = set(messages).intersection(required)
     counts = Counter(map(kind, doubtful))
-    totals = Counter(map(kind, demanded if doubtful else ()))
+    totals = Counter(map(kind, required if doubtful else ()))
     decisive = [
         message
         for message in messages
@@ -114,11 +114,11 @@ def has_field(facts: Facts, scope: MessageScope, lacks_field: Callable[[Message]
 
     `template` is the failure message, with the placeholders `count`, `total` and `names`.
     """
-    messages = [*scope.demanded, *scope.ambiguous]
+    messages = [*scope.required, *scope.ambiguous]
     examined = dict.fromkeys([*fully_decoded(messages), *_bare_publications(facts, messages)])
     without_field = [message for message in examined if lacks_field(message)]
-    demanded = set(scope.demanded)
-    broken = [message for message in without_field if message in demanded]
+    required = set(scope.required)
+    broken = [message for message in without_field if message in required]
     if offending := broken or without_field:
         sentence = _(
             template,
@@ -126,11 +126,11 @@ def has_field(facts: Facts, scope: MessageScope, lacks_field: Callable[[Message]
             total=len(examined),
             names=name_list(offender.author for offender in offending),
         )
-        conclude = wrong if broken else not_clearly_demanded
+        conclude = wrong if broken else not_clearly_required
         conclusion = conclude(sentence, *examples(facts, offending))
     else:
         conclusion = ok_if_enough(list(examined), needs="P9")
     unread = [message for message in messages if message not in examined]
     # A message whose readable part has the field leaves no doubt.
-    skipped = undecoded(facts, list(filter(lacks_field, unread)), scope.demanded)._replace(total=len(unread))
+    skipped = undecoded(facts, list(filter(lacks_field, unread)), scope.required)._replace(total=len(unread))
     return conclusion.skipping(skipped, *signals_left_out(scope))

@@ -45,18 +45,18 @@ CAPTURE_GAPS = ("gap", "crowded", "shortened", "malformed", "oversized", "midstr
 GUESSES_TRIED = 8
 """Maximum guessed rows to omit, one at a time, when looking for the guess that a verdict depends on."""
 EXAMPLES_MAX = 3
-DEMANDS_WITHOUT_STEPS = ("members", "printing")
+REQUIREMENTS_WITHOUT_STEPS = ("members", "printing")
 """Requirements that can be evaluated from any record, even one made for an edition without them."""
-DEMANDS_ON_CONTENT = ("envelope", "format", "timestamp", "clock-field", "clock-send", "clock-receive", "printing")
+REQUIREMENTS_ON_CONTENT = ("envelope", "format", "timestamp", "clock-field", "clock-send", "clock-receive", "printing")
 """Requirements on what a program sends or prints, for which it needs no other program."""
-DEMANDS_ON_FILES = ("storage", "message-storage", "own-files")
+REQUIREMENTS_ON_FILES = ("storage", "message-storage", "own-files")
 """For these, a server needs no other server. It may still need the broker or the reference to start."""
-_DEMANDS_BETWEEN_SERVERS = ("clock-sync", "election", "announcement", "replication")
-DEMANDS_HURT_BY_RESTART = {
+_REQUIREMENTS_BETWEEN_SERVERS = ("clock-sync", "election", "announcement", "replication")
+REQUIREMENTS_HURT_BY_RESTART = {
     "server": (),
     "broker": (),
-    "proxy": ("direct", "display", *_DEMANDS_BETWEEN_SERVERS),
-    "reference": ("rank", "list", *_DEMANDS_BETWEEN_SERVERS),
+    "proxy": ("direct", "display", *_REQUIREMENTS_BETWEEN_SERVERS),
+    "reference": ("rank", "list", *_REQUIREMENTS_BETWEEN_SERVERS),
 }
 """What a crash still excuses once the program is back and nobody waits for it. Publications are lost while the proxy is
 down, and nobody notices. The reference forgets the ranks and the list, by which servers find each other."""
@@ -148,14 +148,17 @@ def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[MeaningRow]) -> 
 
 def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
     """Apply one rule, and weaken its result where the evidence is not sufficient."""
-    if rule.demands and rule.demands[0] not in (*facts.record.edition.demands, *DEMANDS_WITHOUT_STEPS):
+    if rule.requirements and rule.requirements[0] not in (
+        *facts.record.edition.requirements,
+        *REQUIREMENTS_WITHOUT_STEPS,
+    ):
         return question(_("The recorded run did not test this requirement. Run the check again."))
     conclusion = rule.judge(facts).skipping(*silent_programs(rule, facts))
     if conclusion.result == "ok":
         conclusion = _unless_contradicted(rule, conclusion, facts)
     if conclusion.result != "wrong":
         return _unless_skipped(conclusion)
-    if not rule.demands:  # advice can never be wrong
+    if not rule.requirements:  # advice can never be wrong
         return conclusion._replace(result="fragile")
     if conclusion.unless:
         return _as_question(
@@ -170,11 +173,11 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
 
 def _may_explain(crash: TapInput, rule: SystemRule, facts: Facts) -> bool:
     role = facts.presumed_role(crash.name)
-    if role in DEMANDS_HURT_BY_RESTART and facts.has_recovered(crash):
-        return rule.demands[0] in DEMANDS_HURT_BY_RESTART[role]
-    if rule.demands[0] in DEMANDS_ON_FILES:
+    if role in REQUIREMENTS_HURT_BY_RESTART and facts.has_recovered(crash):
+        return rule.requirements[0] in REQUIREMENTS_HURT_BY_RESTART[role]
+    if rule.requirements[0] in REQUIREMENTS_ON_FILES:
         return role != "server"
-    return rule.demands[0] not in DEMANDS_ON_CONTENT
+    return rule.requirements[0] not in REQUIREMENTS_ON_CONTENT
 
 
 def _unless_after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts, crash: TapInput) -> Conclusion:
@@ -376,7 +379,7 @@ def explanations(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list
     if conclusion.result in ("ok", "not reached"):
         return []
     findings = findings_about_group(facts)
-    if "availability" in rule.demands:
+    if "availability" in rule.requirements:
         findings = [
             finding for finding in facts.summary.findings if VISITOR not in finding.names and finding.time < facts.end
         ]

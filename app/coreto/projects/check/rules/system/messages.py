@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from coreto.projects.check.rules.system.every_message import (
     examples,
     has_field,
-    not_clearly_demanded,
+    not_clearly_required,
     signals_left_out,
     undecoded,
 )
@@ -207,10 +207,10 @@ def has_envelope(facts: Facts) -> Conclusion:
             return wrong(sentence, message)
         if service:
             examined.append(message)
-    demanded = [
+    required = [
         message for message in facts.specified_messages if facts.meaning.lane(message.wire) in ("client", "reference")
     ]
-    skipped = undecoded(facts, [message for message in demanded if not message.is_transparent], demanded)
+    skipped = undecoded(facts, [message for message in required if not message.is_transparent], required)
     return _refuses_well_formed(facts) or ok_if_enough(examined).skipping(skipped)
 
 
@@ -284,7 +284,7 @@ def has_format(facts: Facts) -> Conclusion:
     if "binary" in allowed_formats:
         allowed_formats |= {name for name, payload_format in FORMATS.items() if payload_format.is_binary}
     scope = scope_of(facts, facts.specified_messages)
-    messages = [message for message in scope.demanded if message.wire.format != "empty"]
+    messages = [message for message in scope.required if message.wire.format != "empty"]
     in_other_formats = [message for message in messages if message.wire.format not in allowed_formats]
     if offending := _of_certain_format(in_other_formats, len(messages)):
         return wrong(_format_sentence(offending), *examples(facts, offending))
@@ -296,10 +296,10 @@ def has_format(facts: Facts) -> Conclusion:
     messages += [message for message in scope.ambiguous if message.wire.format != "empty"]
     in_other_formats = [message for message in messages if message.wire.format not in allowed_formats]
     if offending := _of_certain_format(in_other_formats, len(messages)):
-        return not_clearly_demanded(_format_sentence(offending), *examples(facts, offending))
+        return not_clearly_required(_format_sentence(offending), *examples(facts, offending))
     counts = Counter(message.wire.format for message in messages if message.wire.format in allowed_formats)
     sentence = ", ".join(f"{format_}: {count}" for format_, count in counts.most_common()) + "."
-    uncertain = undecoded(facts, in_other_formats, scope.demanded)._replace(what=_("messages whose format is unclear"))
+    uncertain = undecoded(facts, in_other_formats, scope.required)._replace(what=_("messages whose format is unclear"))
     return ok(sentence, messages[0], cases=counts.total()).skipping(uncertain, *signals_left_out(scope))
 
 
@@ -330,9 +330,9 @@ def has_timestamps(facts: Facts) -> Conclusion:
     """Check that every message has a timestamp, which is neither copied from the request nor always the same."""
     # The edition with fixed names leaves the shape of a channel's publication open.
     exempt_messages = set(facts.posts) if facts.has_fixed_names else set()
-    demanded = [message for message in facts.specified_messages if message not in exempt_messages]
+    required = [message for message in facts.specified_messages if message not in exempt_messages]
     template = N_("Messages without a timestamp: {count} of {total}, from {names}.")
-    if (conclusion := has_field(facts, scope_of(facts, demanded), _lacks_time, template)).result == "wrong":
+    if (conclusion := has_field(facts, scope_of(facts, required), _lacks_time, template)).result == "wrong":
         return conclusion
     for server in facts.servers:
         checker_posts = [
@@ -355,7 +355,7 @@ def has_timestamps(facts: Facts) -> Conclusion:
                 checker_posts[-1].reply,
                 fix=_("get the current time for each message"),
             )
-    return _has_frozen_timestamp([message for message in demanded if message.is_transparent]) or conclusion
+    return _has_frozen_timestamp([message for message in required if message.is_transparent]) or conclusion
 
 
 def _lacks_time(message: Message) -> bool:

@@ -201,9 +201,9 @@ def _list_after_death(facts: Facts, outage: Outage) -> Conclusion | None:
 
 
 def judge_interval(
-    facts: Facts, server: str, messages: Sequence[Message], demanded_interval: int, span: tuple[float, float]
+    facts: Facts, server: str, messages: Sequence[Message], required_interval: int, span: tuple[float, float]
 ) -> Conclusion | None:
-    """Detect a server that doesn't send `messages` (heartbeats or time requests) once every `demanded_interval` client
+    """Detect a server that doesn't send `messages` (heartbeats or time requests) once every `required_interval` client
     messages.
 
     Groups disagree on whether to count all requests or only publish requests, and whether to include the last one. Each
@@ -213,7 +213,7 @@ def judge_interval(
     """
     intervals = intervals_of(facts, server, messages, span)
     longest = max((gap.publications for gap in intervals), default=0)
-    fix = _("count client messages, and send the request once every {count} messages", count=demanded_interval)
+    fix = _("count client messages, and send the request once every {count} messages", count=required_interval)
     if seconds := timer_seconds(intervals):
         counts = [gap.requests for gap in intervals]
         sentence = _(
@@ -224,16 +224,16 @@ def judge_interval(
             few=min(counts),
             many=max(counts),
         )
-        conclude = wrong if longest > demanded_interval + 1 else differs
+        conclude = wrong if longest > required_interval + 1 else differs
         return conclude(sentence, *messages[1:3], fix=fix)
     usual_intervals = regular_intervals(intervals)
-    if usual_intervals and (count := round(median(gap.requests for gap in usual_intervals))) > demanded_interval + 1:
+    if usual_intervals and (count := round(median(gap.requests for gap in usual_intervals))) > required_interval + 1:
         sentence = _("{name} sends this request once every {count} client messages.", name=server, count=count)
-        if sum(gap.publications > demanded_interval + 1 for gap in usual_intervals) >= 2:
+        if sum(gap.publications > required_interval + 1 for gap in usual_intervals) >= 2:
             return wrong(sentence, *messages[1:3], fix=fix)
-        if any(abs(gap.publications - demanded_interval) > 1 for gap in usual_intervals):
+        if any(abs(gap.publications - required_interval) > 1 for gap in usual_intervals):
             return question(sentence, *messages[1:3])
-    if longest > 2 * demanded_interval + 1:
+    if longest > 2 * required_interval + 1:
         sentence = _(
             "{name} does not keep to the required interval: it handled {count} messages without sending this request.",
             name=server,
@@ -251,15 +251,15 @@ def sends_heartbeats(facts: Facts) -> Conclusion:
 
 
 def _judge_heartbeats(facts: Facts, server: str) -> Conclusion:
-    demanded_interval = facts.edition.numbers.heartbeat_messages
+    required_interval = facts.edition.numbers.heartbeat_messages
     heartbeats = facts.heartbeats(server)
     # Silence is judged only until the server is killed or the network is cut, or the reference exits.
     end = min((outage.since for outage in facts.outages if outage.name == server), default=facts.time_of_first("cut"))
     end = min([end, *(entry.time for entry in facts.exits if entry.name == facts.reference)])
     earlier = [heartbeat for heartbeat in heartbeats if heartbeat.time < end]
     pace = (
-        judge_interval(facts, server, heartbeats, demanded_interval, facts.fault_free_spans[0])
-        if demanded_interval
+        judge_interval(facts, server, heartbeats, required_interval, facts.fault_free_spans[0])
+        if required_interval
         else None
     )
     silence = _falls_silent(facts, server, earlier, end)
@@ -274,11 +274,11 @@ def _judge_heartbeats(facts: Facts, server: str) -> Conclusion:
 
 def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: float) -> Conclusion | None:
     """Detect a server that answered many requests after its last heartbeat without sending another by `end`."""
-    demanded_interval = facts.edition.numbers.heartbeat_messages
+    required_interval = facts.edition.numbers.heartbeat_messages
     since = heartbeats[-1].time if heartbeats else 0.0
     served_calls = facts.answered_calls(server, since, end)
     # A server that sends only every second heartbeat is slow, but not silent, so three intervals must pass.
-    if len(served_calls) < 3 * (demanded_interval or 1):
+    if len(served_calls) < 3 * (required_interval or 1):
         return None
     seconds = served_calls[-1].request.time - served_calls[0].request.time
     sentence = _(
@@ -297,7 +297,7 @@ def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: flo
             if not facts.purpose(message) and message.time > since
         ]
         return wrong(sentence, *heartbeats[-1:], served_calls[-1].reply, unless=unread[1:])
-    return question(sentence, *heartbeats[-1:], served_calls[-1].reply) if is_overdue or demanded_interval else None
+    return question(sentence, *heartbeats[-1:], served_calls[-1].reply) if is_overdue or required_interval else None
 
 
 def _overdue_seconds(facts: Facts, server: str, heartbeats: list[Message]) -> float:
@@ -306,8 +306,8 @@ def _overdue_seconds(facts: Facts, server: str, heartbeats: list[Message]) -> fl
     The limit is longest for a server that may be using a timer, and shorter for one that has so far followed the
     required message count. It is zero for a server that must count messages but has never sent a heartbeat.
     """
-    demanded_interval = facts.edition.numbers.heartbeat_messages
-    if demanded_interval and not facts.heartbeats(server):
+    required_interval = facts.edition.numbers.heartbeat_messages
+    if required_interval and not facts.heartbeats(server):
         return 0.0
     gaps = [
         gap
@@ -316,5 +316,5 @@ def _overdue_seconds(facts: Facts, server: str, heartbeats: list[Message]) -> fl
         )
         if gap
     ]
-    counts_messages = demanded_interval and gaps and all(abs(gap - demanded_interval) <= 1 for gap in gaps)
+    counts_messages = required_interval and gaps and all(abs(gap - required_interval) <= 1 for gap in gaps)
     return HEARTBEAT_SECONDS / 6 if counts_messages else HEARTBEAT_SECONDS

@@ -92,7 +92,7 @@ def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conc
     A server may stop asking because it has become the coordinator. Stopping therefore counts as a failure only if the
     server had been following the required interval, or if no election followed its last request.
     """
-    demanded_interval = facts.edition.numbers.sync_messages or 1
+    required_interval = facts.edition.numbers.sync_messages or 1
     span = facts.synchronised_span
     coordinator = facts.coordinator(span[1])
     involved = [request for request in requests if server in (request.author, request.receiver)]
@@ -104,13 +104,13 @@ def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conc
     if server == coordinator or not sent_requests:  # the coordinator may poll, as in Berkeley's algorithm
         return None
     counts_messages = (
-        0 < max(facts.request_counts_between(server, sent_requests, span), default=0) <= demanded_interval + 1
+        0 < max(facts.request_counts_between(server, sent_requests, span), default=0) <= required_interval + 1
     )
     failure = judge_interval(
         facts,
         server,
         [request for request in sent_requests if request.receiver == coordinator],
-        demanded_interval,
+        required_interval,
         span,
     )
     is_certain = counts_messages or _keeps_its_coordinator(facts, sent_requests[-1])

@@ -363,8 +363,8 @@ class PlainReference:
     """The reference has no logical clock."""
 
     class Reference:
-        def must(self, demand):
-            return demand != "clock-field" and super().must(demand)
+        def must(self, requirement):
+            return requirement != "clock-field" and super().must(requirement)
 
 
 # Disguises: storage.
