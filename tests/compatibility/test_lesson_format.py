@@ -103,7 +103,7 @@ def test_lesson_file_in_format_3_is_still_parsed_correctly():
 
 def test_lesson_file_in_format_4_is_still_parsed_correctly():
     lesson = read_own(FILES / "lesson-format-4.md").lesson
-    assert [(card.lens, card.before, card.moves) for card in lesson.cards] == [
+    assert [(card.tab, card.before, card.moves) for card in lesson.cards] == [
         ("sockets", ("subscribe ana sala",), ("subscribe ana sala", "publish s1 sala2 Bom dia")),
         ("sockets-bytes", None, ("request bia broker olá id=7",)),
     ]
@@ -113,7 +113,7 @@ def test_lesson_file_in_format_4_is_still_parsed_correctly():
 
 def test_format_4_keywords_are_treated_as_notes_in_format_3():
     plan = read_plan("a.md", "<!-- lesson format 3 -->\n# T\n### C\n**Log.** R\n\n**Bytes.** N\n## What next\n- M")
-    assert (plan.lesson.cards[0].lens, plan.lesson.onward) == ("log", ())
+    assert (plan.lesson.cards[0].tab, plan.lesson.onward) == ("log", ())
     assert [text for _line, text in plan.notes] == ["**Bytes.** N", "M"]
 
 

@@ -10,8 +10,8 @@ import pytest
 
 from tests.support.browser import serious_accessibility_problems
 from tests.support.exercises import solution_text, starter_path
-from tests.support.lenses import tab
 from tests.support.program import run
+from tests.support.tabs import tab
 
 pytestmark = pytest.mark.processes
 

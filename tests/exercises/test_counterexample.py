@@ -25,8 +25,8 @@ from coreto.exercises.variables import describe
 from coreto.web.teaching.counterexample_page import counterexample_page
 from tests.exercises.mistakes import MISTAKES
 from tests.support.exercises import correct_programs, edited, first_failure, solution_text
-from tests.support.lenses import tab
 from tests.support.repetitions import repetitions
+from tests.support.tabs import tab
 from tests.support.variants import marked, nightly_unless_repeated
 
 FORGOTTEN_PING = """

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from tests.support.lenses import go_to_end, tab
 from tests.support.ports import free_base_port
 from tests.support.program import END_SECONDS, environment
+from tests.support.tabs import go_to_end, tab
 from tests.support.variants import marked
 
 pytestmark = pytest.mark.processes

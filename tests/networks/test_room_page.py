@@ -29,7 +29,7 @@ def test_web_interface_can_enable_network_access_and_lists_missing_voters(room, 
             page.get_by_text("Invite without protecting").click()
             page.click(".room-choices button")
             expect(page.locator(".room-choices")).to_contain_text(f"coreto chat --host {room.first.address}", **WAIT)
-            expect(page.locator(".lens")).not_to_contain_text("view-text")
+            expect(page.locator(".tab-content")).not_to_contain_text("view-text")
             for address in ("10.8.0.6", room.first.address):
                 page.select_option(".room-choices select", address)
                 expect(page.locator(".room-choices code")).to_have_text(f"coreto chat --host {address}", **WAIT)

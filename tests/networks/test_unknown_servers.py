@@ -77,7 +77,7 @@ def check_network(page, name, _most):
     expect(page.locator(f"[data-role={name}] .part")).to_have_text("? not responding")
 
 
-LENSES = {
+TABS = {
     "overview": check_overview,
     "log": check_log,
     "election": check_election,
@@ -87,16 +87,16 @@ LENSES = {
 }
 
 
-def check_lenses(prof, unplugged, label):
+def check_tabs(prof, unplugged, label):
     page, most = prof.page, len(VOTERS) - len(unplugged)
     expect(page.locator(".fault.unknown")).to_have_count(len(unplugged))
-    for lens, check in LENSES.items():
-        page.click(f"[data-tab={lens}]")
+    for tab, check in TABS.items():
+        page.click(f"[data-tab={tab}]")
         for name in unplugged:
             check(page, name, most)
             assert not page.locator(f"[data-server={name}] .roof, [data-role={name}] .roof").count()
         check_counts(page, ".health", most)
-        photograph(prof, f"{label}-{lens}")
+        photograph(prof, f"{label}-{tab}")
 
 
 def break_and_mend(seed, hosts, room, prof):
@@ -107,13 +107,13 @@ def break_and_mend(seed, hosts, room, prof):
     (other,) = set(CABLES) - {first}
     victim = chance.choice([other, "s1", None])
     hosts.unplug(CABLES[first])
-    check_lenses(prof, [first], f"unknown-{seed}-1")
+    check_tabs(prof, [first], f"unknown-{seed}-1")
     if victim:
         assert "error" not in room.cluster.run(f"/kill {victim}")
     else:
         hosts.unplug(CABLES[other])
     expect(page.locator(".health")).to_contain_text("No majority · 1 of 3")
-    check_lenses(prof, [first] if victim else [first, other], f"unknown-{seed}-2")
+    check_tabs(prof, [first] if victim else [first, other], f"unknown-{seed}-2")
     for host in CABLES.values():
         hosts.plug(host)
     if victim:
@@ -122,7 +122,7 @@ def break_and_mend(seed, hosts, room, prof):
     expect(page.locator(".fault.unknown")).to_have_count(0)
 
 
-@nightly_unless_repeated("reads every lens in a lab with pulled cables, for most of a minute")
+@nightly_unless_repeated("reads every tab in a lab with pulled cables, for most of a minute")
 def test_web_interface_never_shows_an_unplugged_server_as_working(tmp_path):
     def on_teachers_machine():
         with lesson_room(tmp_path, hosts, are_voters=True) as room, chromium() as browser, windows(browser) as window:

@@ -23,11 +23,11 @@ from tests.packaging.conftest import ROOT
 from tests.packaging.exercise_trial import EVERY_EXPORT, try_exercises
 from tests.packaging.manual_trial import check_manual
 from tests.support.cluster import LOGGED
-from tests.support.lenses import tab
 from tests.support.own_network import machine_network
 from tests.support.ports import free_base_port
 from tests.support.program import environment
 from tests.support.puzzles import make_moves, open_puzzle
+from tests.support.tabs import tab
 from tests.support.variants import marked
 from tests.support.waiting import wait_until
 

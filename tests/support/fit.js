@@ -12,7 +12,7 @@
   }
   if (document.querySelector("header").offsetHeight > 3.4 * rem) found.push("the header has more than one row");
 
-  const lens = document.querySelector("main").getBoundingClientRect();
+  const tab = document.querySelector("main").getBoundingClientRect();
   const drawn = all("main :is(.machine, .voter, .log-grid tr)[data-server], main [data-role]");
   const boxes = drawn.map((one) => [one.dataset.server ?? one.dataset.role, one.getBoundingClientRect()]);
   for (const { name, kind } of Object.values(page.state.roles)) {
@@ -26,7 +26,7 @@
       Math.min(one.bottom, other.bottom) - Math.max(one.top, other.top),
     );
   boxes.forEach(([name, box], place) => {
-    const beyond = Math.max(lens.top - box.top, box.bottom - lens.bottom, lens.left - box.left, box.right - lens.right);
+    const beyond = Math.max(tab.top - box.top, box.bottom - tab.bottom, tab.left - box.left, box.right - tab.right);
     if (beyond > SLACK) found.push(`${name} is out of sight`);
     for (const [other, its] of boxes.slice(0, place))
       if (overlap(box, its) > SLACK) found.push(`${name} covers ${other}`);

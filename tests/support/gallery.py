@@ -14,14 +14,14 @@ from urllib.parse import urlsplit
 from coreto.web.server.bundle import bundle
 from coreto.web.server.static_files import text_of
 from tests.support.browser import unreadable_texts
-from tests.support.lenses import tab
+from tests.support.tabs import tab
 
 RECORDINGS = Path(__file__).parents[1] / "web/gallery"
 NAMES = ("three", "five", "lab", "alone", "class")
 WITH_CARDS = ("alone", "class")
 CARD_WIDTH_MIN = 1280
 SIZES = ((1024, 768), (1280, 720), (1366, 768), (1920, 1080))
-LENSES = ("overview", "log", "election", "clocks", "lamport", "network")
+TABS = ("overview", "log", "election", "clocks", "lamport", "network")
 WALKS = {
     "healthy": "overview",
     "wrong-clock": "clocks",
@@ -100,8 +100,8 @@ def situations(page, recording):
             lines.append(line)
 
 
-def show(page, lens):
-    page.evaluate("(lens) => replay.show(lens)", lens)
+def show(page, tab):
+    page.evaluate("(tab) => replay.show(tab)", tab)
 
 
 def step(page):
@@ -113,22 +113,22 @@ def step(page):
 def pictures(page, recording):
     """Yield the situation and the name of each picture while the page shows it."""
     for situation in situations(page, recording):
-        for lens in LENSES:
-            show(page, lens)
-            yield situation, lens
+        for tab_name in TABS:
+            show(page, tab_name)
+            yield situation, tab_name
         if situation in WITH_SIDE_VIEWS:
-            for name, (lens, button, back) in SIDE_VIEWS.items():
-                show(page, lens)
+            for name, (tab_name, button, back) in SIDE_VIEWS.items():
+                show(page, tab_name)
                 page.dispatch_event(button, "click")
-                show(page, lens)
+                show(page, tab_name)
                 yield situation, name
                 page.dispatch_event(back, "click")
-        if lens := WALKS.get(situation):
-            show(page, lens)
+        if tab_name := WALKS.get(situation):
+            show(page, tab_name)
             number = 0
             while step(page):
                 number += 1
-                yield f"{situation}-steps", f"{lens} {number}"
+                yield f"{situation}-steps", f"{tab_name} {number}"
             assert number > 1, situation
 
 

@@ -27,7 +27,7 @@ FLOOD = 260
 LATER = Path(__file__).with_name("later.js")
 TALK_SECONDS = 20 * 60
 """How long a teacher may talk about one result."""
-LIVE_LENSES = ("overview", "log", "election", "clocks", "network")
+LIVE_TABS = ("overview", "log", "election", "clocks", "network")
 LIT_LINES = """() => [...document.querySelectorAll(".stage .line.chat .reach")].map((path) =>
     [0, path.getTotalLength()].map((length) => {
         const { x, y } = path.getPointAtLength(length).matrixTransform(path.getScreenCTM());
@@ -413,7 +413,7 @@ def _give_lesson(name, room, prof, students, phones, talks_long):
         if card.facts and not card.moves:
             wait_until(run.truths()[name, number], f"the journal agrees with card {number + 1} of {name}", 60)
         photograph(prof, f"{label}-{number + 1}", phones)
-        if talks_long and card.lens.partition("-")[0] in LIVE_LENSES and not (card.moves or card.script):
+        if talks_long and card.tab.partition("-")[0] in LIVE_TABS and not (card.moves or card.script):
             with after_a_long_talk(page):
                 for check in run.pictures()[name, number]:
                     check(page)
@@ -427,7 +427,7 @@ def _give_lesson(name, room, prof, students, phones, talks_long):
 
 
 def check_tab(page, card):
-    expect(page.locator("nav [data-tab][aria-current]")).to_have_attribute("data-tab", card.lens.partition("-")[0])
+    expect(page.locator("nav [data-tab][aria-current]")).to_have_attribute("data-tab", card.tab.partition("-")[0])
 
 
 def check_question(page, card, students, checks):

@@ -197,7 +197,7 @@ class LoneLearner:
 
     def _sandbox_button(self, move):
         sandbox = self.page.locator(".sandbox")
-        if self.page.locator(".wire-lens").count():
+        if self.page.locator(".wire-tab").count():
             return sandbox.locator(f'[data-move="{move}"]')
         kind, sender, receiver, *_rest = *move.split(), ""
         if kind == "deliver":
@@ -210,7 +210,7 @@ class LoneLearner:
         """Note what is wrong with the screen. With a folder for pictures, photograph it in each size and language."""
         self._screens += 1
         label = f"{self._name}-{self._screens:02}"
-        expect(self.page.locator(":is(.lesson-card, .lens) [aria-busy=true]")).to_have_count(0)
+        expect(self.page.locator(":is(.lesson-card, .tab-content) [aria-busy=true]")).to_have_count(0)
         expect(self.page.locator(".log-card:not(:has(table))")).to_have_count(0)  # a script is being simulated
         self.window.picture(f"{label}.1280.en")
         problems = OF_A_CLASS.findall(self.page.inner_text("body"))
@@ -232,5 +232,5 @@ class LoneLearner:
     def _unreadable(self):
         return unreadable_texts(
             self.page,
-            ".chat *, .transit, .wire-lens:has(.sandbox) .wire *, .lesson-source, .lesson-card.sheet .lesson-text",
+            ".chat *, .transit, .wire-tab:has(.sandbox) .wire *, .lesson-source, .lesson-card.sheet .lesson-text",
         )

@@ -3,7 +3,7 @@
 from contextlib import contextmanager
 
 from coreto.web.hosting.journal_page import serve_recording
-from tests.support.lenses import scripted
+from tests.support.tabs import scripted
 
 
 @contextmanager

@@ -227,8 +227,8 @@ class RandomLearner:
     def _check_picture(self, card, screen):
         card_label = f"card {screen['number'] + 1} of {lesson_of(screen).name}"
         picture = screen["picture"]
-        if screen["tab"] != card.lens.partition("-")[0]:
-            self.report("wrong lens", f"{card_label} stands beside {screen['tab']}")
+        if screen["tab"] != card.tab.partition("-")[0]:
+            self.report("wrong tab", f"{card_label} stands beside {screen['tab']}")
         elif screen["tab"] in ("log", "election", "clocks", "overview") and not card.moves and not card.script:
             claims = [
                 fact.value for fact in card.facts if fact.kind == "coordinator" and fact.choice in (None, card.answer)

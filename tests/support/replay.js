@@ -11,7 +11,7 @@
   globalThis.fetch = async (path) => new Response(path === "live" ? body : "{}");
 
   globalThis.replay = {
-    /** A lens measures itself, and is then drawn again. */
+    /** A tab measures itself, and is then drawn again. */
     async drawn() {
       const layout = () => document.body.innerHTML;
       for (let before = ""; before !== layout();) {

@@ -17,7 +17,7 @@ CARDS = {
     f"{lesson.name}-{number}": card
     for lesson in shipped_lessons("en")
     for number, card in enumerate((*lesson.cards, lesson.challenge), 1)
-    if card.lens.startswith("sockets")
+    if card.tab.startswith("sockets")
 }
 PLAN = (
     "<!-- lesson format 4 -->\n# T\n### C\n```sandbox\nrequest ana s1 Oi\n```\n```check\ngot s1 1\n```\n**Sockets.** R"

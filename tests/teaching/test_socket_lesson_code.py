@@ -16,7 +16,7 @@ pytestmark = pytest.mark.processes
 def programs(language):
     """Return the programs of both lessons, in the order of their cards."""
     cards = [card for lesson in shipped_lessons(language) for card in lesson.cards]
-    codes = [card.shown for card in cards if card.lens == "sockets" and card.shown]
+    codes = [card.shown for card in cards if card.tab == "sockets" and card.shown]
     return [program for code in codes for program in code.split("\n\n")]
 
 

@@ -1,4 +1,4 @@
-// The marks that the Log, Election and Lamport lenses draw for the frames of a run.
+// The marks that the Log, Election and Lamport tabs draw for the frames of a run.
 
 import { servers } from "../../app/coreto/web/files/model/cluster.js";
 import {

@@ -1,4 +1,4 @@
-// Seeded properties of the lenses' models. A call checks the named one, or answers its cases.
+// Seeded properties of the tabs' models. A call checks the named one, or answers its cases.
 
 import assert from "node:assert/strict";
 

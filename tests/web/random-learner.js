@@ -148,7 +148,7 @@ class World {
 
   checkPicture() {
     const { card, picture } = this.player;
-    if (!card || card.moves.length || card.script || card.lens === "learn") return;
+    if (!card || card.moves.length || card.script || card.tab === "learn") return;
     const drawn = (picture.moment ? this.journal[picture.moment] : this.cluster).filter((one) => one !== "hasty fault");
     assert.deepEqual(drawn, this.doneBefore(this.shown.card + 1), `the picture of card ${this.shown.card + 1}`);
   }

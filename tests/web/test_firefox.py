@@ -12,7 +12,7 @@ import pytest
 
 from coreto.net.own_address import LOOPBACK
 from coreto.web.hosting.journal_page import serve_recording
-from tests.support.lenses import CHAT_SCRIPT, exported, scripted
+from tests.support.tabs import CHAT_SCRIPT, exported, scripted
 from tests.support.tools import needs, require
 
 pytestmark = [needs("firefox"), pytest.mark.timeout(400)]

@@ -7,9 +7,9 @@ import pytest
 import zmq
 from playwright.sync_api import expect
 
-from tests.support.lenses import press, tab
 from tests.support.pages import shown_cluster
 from tests.support.plain import NoAnswerError, PlainClient
+from tests.support.tabs import press, tab
 
 pytestmark = pytest.mark.timeout(300)
 

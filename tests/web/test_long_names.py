@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from tests.support.browser import unreadable_texts
-from tests.support.lenses import CHAT_SCRIPT, exported, go_to_end, press, scripted, tab
+from tests.support.tabs import CHAT_SCRIPT, exported, go_to_end, press, scripted, tab
 
 NAMES = [f"lab-0{number}" for number in range(1, 6)]
 MESSAGE = "quem manda agora?"

@@ -12,7 +12,7 @@ from coreto.simulator.scripts.text import role_text
 from coreto.web.timeline.frames import frames_of_journal, with_own_times
 from tests.simulator.cluster.lasting_faults import LastingFaults
 from tests.support.javascript import JavaScriptFunction
-from tests.support.lenses import scripted
+from tests.support.tabs import scripted
 
 marks_of = JavaScriptFunction(Path(__file__).with_name("marks.js"), seconds=60)
 _close_script = marks_of.closing_fixture()

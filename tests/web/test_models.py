@@ -8,7 +8,7 @@ import pytest
 from coreto.simulator.scripts.text import role_text
 from coreto.wire.log import Config, Voter, is_majority
 from tests.support.javascript import JavaScriptFunction
-from tests.support.lenses import scripted
+from tests.support.tabs import scripted
 
 model = JavaScriptFunction(Path(__file__).with_name("models.js"), seconds=120)
 _close_script = model.closing_fixture()

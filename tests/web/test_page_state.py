@@ -20,8 +20,8 @@ from coreto.web.timeline.measurement import measurement_of
 from tests.support.explanations import why_coordinator
 from tests.support.javascript import JavaScriptFunction
 from tests.support.journals import real
-from tests.support.lenses import scripted
 from tests.support.observations import observed
+from tests.support.tabs import scripted
 
 pytestmark = pytest.mark.processes
 

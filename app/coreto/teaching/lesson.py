@@ -1,7 +1,7 @@
 """A lesson as data. `lesson_file` reads it from Markdown, and shows an example.
 
 A lesson is a series of slides, called *cards*. A typical card asks the class to vote on what will happen, runs an
-*action* on the cluster, and shows the result in a tab (a *lens*). Its *check* is a list of *facts*, such as
+*action* on the cluster, and shows the result in a tab. Its *check* is a list of *facts*, such as
 `coordinator s3`. The answer is revealed once these facts hold; facts attached to a wrong choice are not required.
 Instead of the cluster, a card can show a *sandbox*: a small simulation or experiment, driven by *moves* such as `send
 ana bia`. The *sheet* is the students' worksheet.
@@ -16,7 +16,7 @@ import msgspec
 FORMAT = 4
 """The newest format. A file may name its own in a line `<!-- lesson format 4 -->`; without one it has format 1."""
 LETTERS = "ABCDE"
-LENSES = {
+TABS = {
     "overview": ("Overview", "Início", "Visão geral"),
     "log": ("Log",),
     "log-at-commit": ("Log at the commit", "Log na confirmação"),
@@ -36,7 +36,7 @@ LENSES = {
 """What a card can show, and how a lesson names it. A key begins with the name of a tab of the web interface."""
 FACTS_ABOUT_SERVERS = ("has", "lacks", "coordinator", "corrected", "untouched", "down")
 """The kinds of facts whose value is a list of names, as in `has s1,s2`."""
-SOCKET_LENSES = ("sockets", "sockets-bytes")
+SOCKET_TABS = ("sockets", "sockets-bytes")
 
 
 class Fact(msgspec.Struct, frozen=True):
@@ -68,7 +68,7 @@ class Card(msgspec.Struct, frozen=True):
     """The position of the right choice; None without a vote."""
     action: tuple[str, ...]
     """Lines for the prompt: commands and messages."""
-    lens: str
+    tab: str
     result: str
     shown: str
     """Code to show on the card."""

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from coreto.teaching.lesson import FORMAT, LENSES, SOCKET_LENSES
+from coreto.teaching.lesson import FORMAT, SOCKET_TABS, TABS
 from coreto.texts import _
 from coreto.texts.user_text import UnreadableError, excerpt
 from coreto.wire.names import comparable
@@ -174,7 +174,7 @@ class CardResult(NamedTuple):
     """The paragraph that ends a card, such as `**Answer B · Log.** The message is stored.`"""
 
     letter: str
-    lens: str
+    tab: str
     """Empty if the paragraph has an answer, but no tab that exists."""
     text: str
 
@@ -185,14 +185,14 @@ def card_result(block: Block) -> CardResult | None:
     if bold is None:
         return None
     answer = _ANSWER.fullmatch(bold[1].strip())
-    lens_name = comparable((answer[2] if answer else bold[1]).strip(" .:").replace("\u2019", "'"))
-    lens = next((lens for lens, names in LENSES.items() if lens_name in map(comparable, names)), "")
-    if lens in SOCKET_LENSES and block.format < 4:
-        lens = ""
-    if not answer and not lens:
+    tab_name = comparable((answer[2] if answer else bold[1]).strip(" .:").replace("\u2019", "'"))
+    tab = next((tab for tab, names in TABS.items() if tab_name in map(comparable, names)), "")
+    if tab in SOCKET_TABS and block.format < 4:
+        tab = ""
+    if not answer and not tab:
         return None
     letter = answer[1].upper() if answer else ""
-    return CardResult(letter, lens, bold[2])
+    return CardResult(letter, tab, bold[2])
 
 
 def is_card_result(block: Block) -> bool:

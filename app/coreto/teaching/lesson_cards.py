@@ -15,7 +15,7 @@ from typing import Literal
 
 import msgspec
 
-from coreto.teaching.lesson import FACTS_ABOUT_SERVERS, FORMAT, LETTERS, SOCKET_LENSES, Card, Fact
+from coreto.teaching.lesson import FACTS_ABOUT_SERVERS, FORMAT, LETTERS, SOCKET_TABS, Card, Fact
 from coreto.teaching.lesson_blocks import (
     BOLD_LABEL,
     WHY_PARAGRAPH,
@@ -143,24 +143,24 @@ def read_card(section: list[Block], version: int, check: LineValidator) -> Card:
     move_texts = [move.text for move in moves]
     if version > 2 and QUESTION_MARK in move_texts:
         question_index = move_texts.index(QUESTION_MARK)
-        shown_before = _moves(moves[:question_index], result.lens)
+        shown_before = _moves(moves[:question_index], result.tab)
         del moves[question_index]
-    if result.lens in SOCKET_LENSES and (not moves or code_lines(section, "")):
+    if result.tab in SOCKET_TABS and (not moves or code_lines(section, "")):
         raise UnreadableError(_("the Sockets and Bytes tabs need a `sandbox` block, and cannot have an action"), line)
     # Of two script lines, the first is shown beside the question, and the second with the result.
     if version > 2 and len(scripts) > 1:
-        shown_before = (_script([scripts.pop(0)], result.lens, check),)
+        shown_before = (_script([scripts.pop(0)], result.tab, check),)
     code_to_show = [block.text for block in section if block.kind == "code" and block.mark not in playable_marks]
     card = Card(
         sentence=section[0].text,
         choices=tuple(choice.text for choice in choices),
         answer=LETTERS.index(result.letter) if result.letter else None,
         action=_action(code_lines(section, ""), version, check),
-        lens=result.lens,
+        tab=result.tab,
         result=result.text,
         shown="\n\n".join(code_to_show),
-        moves=_moves(moves, result.lens),
-        script=_script(scripts, result.lens, check),
+        moves=_moves(moves, result.tab),
+        script=_script(scripts, result.tab, check),
         before=shown_before,
     )
     if version > 1:
@@ -183,11 +183,11 @@ def _card_ending(section: list[Block]) -> tuple[int, CardResult]:
     error_line = bold_lines[0] if bold_lines else section[0].line
     if results:
         line, result = results[0]
-        if result.lens:
+        if result.tab:
             return line, result
         error_line = line
     for block in texts:
-        if (result_in_newest_format := card_result(block._replace(format=FORMAT))) and result_in_newest_format.lens:
+        if (result_in_newest_format := card_result(block._replace(format=FORMAT))) and result_in_newest_format.tab:
             raise UnreadableError(_needs_format(FORMAT), block.line)
     reason = _(
         "a card must end with its tab in bold, as in `**Log.**`; the tabs are Log, Election, Clocks, Lamport and "
@@ -248,9 +248,9 @@ def _facts(lines: list[NumberedLine], card: Card, version: int) -> tuple[Fact, .
         )
     facts = tuple(read_fact(number, line, version) for number, line in lines)
     for (number, line), fact in zip(lines, facts, strict=True):
-        if fact.kind == "vector" and not (card.moves and card.lens == "lamport-by-vectors"):
+        if fact.kind == "vector" and not (card.moves and card.tab == "lamport-by-vectors"):
             raise UnreadableError(_("`vector` needs a sandbox in the Vector clocks tab"), number)
-        if (fact.kind in COUNTS) != (card.lens in SOCKET_LENSES):
+        if (fact.kind in COUNTS) != (card.tab in SOCKET_TABS):
             raise UnreadableError(
                 _(
                     "counts such as `got ana 1` work only in the Sockets and Bytes tabs, and those tabs accept no "
@@ -275,9 +275,9 @@ def _facts(lines: list[NumberedLine], card: Card, version: int) -> tuple[Fact, .
     return facts
 
 
-def _moves(lines: list[NumberedLine], lens: str) -> tuple[str, ...]:
+def _moves(lines: list[NumberedLine], tab: str) -> tuple[str, ...]:
     """Check the moves of the sandbox in this tab, and return them in a uniform spelling."""
-    if lens in SOCKET_LENSES:
+    if tab in SOCKET_TABS:
         return tuple(move.line for move in read_moves(list(lines)))
     moves = [" ".join(line.lower().split()) for _number, line in lines]
     # For each sender and receiver, such as "ana bia": the messages that were sent, and not yet delivered.
@@ -288,10 +288,10 @@ def _moves(lines: list[NumberedLine], lens: str) -> tuple[str, ...]:
         reason = ""
         if index >= MOVES_MAX:
             reason = _("a sandbox can have at most {limit} moves", limit=MOVES_MAX)
-        elif lens == "election-bully":
+        elif tab == "election-bully":
             if not _BULLY_MOVE.fullmatch(move):
                 reason = _("the moves are `kill s3`, `restart s3`, `cut s3`, `call s3` and `heal`, for s1, s2 and s3")
-        elif not lens.startswith("lamport"):
+        elif not tab.startswith("lamport"):
             reason = _("only Lamport, Vector clocks, Bully, Sockets and Bytes have a sandbox")
         elif not _LAMPORT_MOVE.fullmatch(move):
             reason = _("the moves are `event ana`, `send ana bia` and `deliver ana bia`, for ana, bia and caio")
@@ -302,13 +302,13 @@ def _moves(lines: list[NumberedLine], lens: str) -> tuple[str, ...]:
     return tuple(moves)
 
 
-def _script(lines: list[NumberedLine], lens: str, check: LineValidator) -> str:
+def _script(lines: list[NumberedLine], tab: str, check: LineValidator) -> str:
     """Return the script and chapter that the card shows, such as `figure-8 3`, or an empty string."""
     if not lines:
         return ""
     number, text = lines[-1]
     line = " ".join(text.lower().split())
-    if len(lines) > 1 or lens not in ("log", "election") or not re.fullmatch(r"[\w-]+ [1-9][0-9]?", line):
+    if len(lines) > 1 or tab not in ("log", "election") or not re.fullmatch(r"[\w-]+ [1-9][0-9]?", line):
         reason = _(
             "a card for the Log or Election tab can show one script: give its name and chapter, as in `figure-8 3`"
         )

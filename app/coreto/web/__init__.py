@@ -5,7 +5,6 @@
 
 Terminology:
 
-- lens: a tab of the web interface.
 - frame: a summary of 0.1 s of events, produced by a `Feed`.
 - stream: the long-lived HTTP response that sends updates to a browser as JSON Lines.
 - access level: what a browser's key allows (chat, watch or teach).

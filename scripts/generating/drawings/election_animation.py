@@ -10,7 +10,7 @@ from playwright.sync_api import Page
 
 from scripts.generating.drawings.film import Frame, hold_animations, motion, save_film, still
 from tests.support.browser import chromium
-from tests.support.lenses import exported, press, scripted, tab
+from tests.support.tabs import exported, press, scripted, tab
 
 DOCS = Path(__file__).parents[3] / "docs/pictures/page"
 STORY = """

@@ -20,9 +20,9 @@ from playwright.sync_api import Page
 from tests.networks.hosts import Hosts
 from tests.support.browser import chromium
 from tests.support.gallery import RECORDINGS
-from tests.support.lenses import tab
 from tests.support.lesson_room import lesson_room
 from tests.support.pages import ShownCluster, shown_cluster
+from tests.support.tabs import tab
 
 LISTEN = """() => {
     const { link } = coreto.app;

@@ -17,8 +17,8 @@ from playwright.sync_api import Page, ViewportSize
 from scripts.generating.drawings.gallery_recordings import record
 from scripts.generating.drawings.gallery_sheets import write_sheets
 from tests.support.browser import chromium
-from tests.support.lenses import PHONE, PROJECTOR, press, tab
 from tests.support.pages import ShownCluster, shown_cluster
+from tests.support.tabs import PHONE, PROJECTOR, press, tab
 
 DOCS = Path(__file__).parents[3] / "docs/pictures/page"
 

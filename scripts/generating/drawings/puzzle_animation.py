@@ -10,8 +10,8 @@ from playwright.sync_api import Page
 from coreto.simulator.puzzles.reading import puzzles
 from scripts.generating.drawings.film import Frame, hold_animations, motion, save_film, still
 from tests.support.browser import chromium
-from tests.support.lenses import tab
 from tests.support.puzzles import make_moves, open_puzzle, page_without_cluster
+from tests.support.tabs import tab
 
 DOCS = Path(__file__).parents[3] / "docs/pictures/page"
 PUZZLE = "stubborn-winner"

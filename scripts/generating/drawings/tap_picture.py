@@ -7,7 +7,7 @@ from coreto.journal.event import Event
 from coreto.projects.tap.tap import Tap
 from tests.support.browser import chromium
 from tests.support.captures import BROKER, CLIENTS, PROXY, REFERENCE, SERVERS, System, pcap
-from tests.support.lenses import exported, tab
+from tests.support.tabs import exported, tab
 
 DOCS = Path(__file__).parents[3] / "docs/pictures/page"
 HOSTS = SERVERS | CLIENTS | {"broker": BROKER, "proxy": PROXY, "reference": REFERENCE}

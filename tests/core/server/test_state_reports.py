@@ -5,7 +5,7 @@ import pytest
 from coreto.core.server.state_reports import ENTRIES_MAX, REPORT_BURST
 from coreto.journal.events import Applied, Sent
 from coreto.journal.traffic_events import CLIENTS, LogChanged
-from tests.support.lenses import scripted
+from tests.support.tabs import scripted
 
 
 def reports_of(name, events):

@@ -9,11 +9,11 @@ from playwright.sync_api import expect
 from coreto.journal.events import Violated
 from tests.support.browser import serious_accessibility_problems, unreadable_texts
 from tests.support.journals import real, sent
-from tests.support.lenses import CHAT_SCRIPT, PHONE, PROJECTOR, exported, go_to_end, log_on_screen, press, scripted, tab
+from tests.support.tabs import CHAT_SCRIPT, PHONE, PROJECTOR, exported, go_to_end, log_on_screen, press, scripted, tab
 from tests.web.hosting.hostile_journal import HTML, hostile
 
 pytestmark = pytest.mark.timeout(300)
-LENS_KEYS = "odects"
+TAB_KEYS = "odects"
 STEPPED_TAB_KEYS = "ec"
 """Election and Clocks show an algorithm one step at a time."""
 
@@ -76,7 +76,7 @@ def test_hostile_journal_text_is_escaped_in_every_tab(browser, tmp_path, text):
     with tab(browser, exported([event for event in hostile(text) if event.time < 1e15], tmp_path)) as page:
         page.on("dialog", lambda dialog: pytest.fail(dialog.message))
         go_to_end(page)
-        for key in LENS_KEYS + "m":
+        for key in TAB_KEYS + "m":
             press(page, key, " ")
             assert page.locator("img").count() == 0
         assert text in page.inner_text(".links")
@@ -113,7 +113,7 @@ def test_nine_server_layout_cuts_off_no_text_on_a_projector_or_phone(browser, tm
 )
 def test_every_tab_is_accessible(browser, tmp_path, journal, viewport, colours, locale):
     with tab(browser, exported(journal, tmp_path), viewport=viewport, color_scheme=colours, locale=locale) as page:
-        for key in LENS_KEYS:
+        for key in TAB_KEYS:
             go_to_end(page)
             open_tab(page, key)
             assert serious_accessibility_problems(page) == [], key
@@ -123,7 +123,7 @@ def test_every_tab_is_accessible(browser, tmp_path, journal, viewport, colours, 
 def test_every_tab_is_readable_when_the_page_scrolls(browser, tmp_path, journal, viewport):
     """The gallery measures the screens of projectors."""
     with tab(browser, exported(journal, tmp_path), viewport=viewport, locale="pt-BR") as page:
-        for key in LENS_KEYS:
+        for key in TAB_KEYS:
             go_to_end(page)
             open_tab(page, key)
             assert smallest_letters(page) > 17.9, key

@@ -10,8 +10,8 @@ from coreto.journal import file
 from coreto.journal.file import JournalFile, read_beginning
 from coreto.net.own_address import LOOPBACK
 from coreto.web.hosting.journal_page import replace_recording, serve_recording
-from tests.support.lenses import tab, tapped
 from tests.support.program import start
+from tests.support.tabs import tab, tapped
 
 pytestmark = pytest.mark.timeout(300)
 

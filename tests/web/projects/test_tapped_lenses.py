@@ -5,8 +5,8 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.support.browser import serious_accessibility_problems
-from tests.support.lenses import PHONE, exported, press, tab
 from tests.support.own_system import HOSTILE, journal_of, system_with_lost_copy
+from tests.support.tabs import PHONE, exported, press, tab
 
 pytestmark = pytest.mark.timeout(300)
 
@@ -78,6 +78,6 @@ def test_tabs_are_accessible_and_fit_a_phone(browser, address):
     with tab(browser, address, viewport=PHONE, locale="pt-BR", bypass_csp=True) as page:
         for name in ("election", "clocks", "lamport", "copies"):
             page.locator(f"[data-tab={name}]").click()
-            expect(page.locator(f".lens-{name} h1")).to_be_visible()
+            expect(page.locator(f".tab-{name} h1")).to_be_visible()
             assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["width"], name
             assert serious_accessibility_problems(page) == [], name

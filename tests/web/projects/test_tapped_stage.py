@@ -9,7 +9,7 @@ from playwright.sync_api import expect
 from coreto.projects.tap.files import read_capture
 from coreto.projects.tap.tap import Tap
 from tests.support.captures import BROKER, PROXY, REFERENCE, SERVERS, System, Wire, pcap, tapped
-from tests.support.lenses import exported, numbers, tab
+from tests.support.tabs import exported, numbers, tab
 
 pytestmark = pytest.mark.timeout(300)
 SORTS = ("replies", "subscriptions", "publications", "stamps", "heartbeats", "announcements")

@@ -21,7 +21,7 @@ FURTHER = pytest.mark.nightly("a cluster and a class for each lesson; CI gives o
 def test_every_lesson_card_is_covered_by_display_and_outcome_checks():
     run = Run(SimpleNamespace(voters=["s1", "s2", "s3"], learners=[], journal=None))
     cards = {(name, number): card for name, lesson in LESSONS.items() for number, card in enumerate(lesson.cards)}
-    assert {place for place, card in cards.items() if card.lens != "learn"} <= set(run.pictures()) <= set(cards)
+    assert {place for place, card in cards.items() if card.tab != "learn"} <= set(run.pictures()) <= set(cards)
     assert {place for place, card in cards.items() if card.facts and not card.moves} == set(run.truths())
     assert [card.action for card in cards.values() if card.action and not card.facts] == [("/show lamport on",)]
 

@@ -21,7 +21,7 @@ PAGES = documents()
 def test_lesson_cards_match_across_languages_and_the_printed_worksheet():
     def deeds(c):
         action = [line if line.startswith("/") else "a message" for line in c.action]
-        return len(c.choices), c.answer, action, c.lens, c.shown, c.moves, c.script, c.facts, c.before, len(c.steps)
+        return len(c.choices), c.answer, action, c.tab, c.shown, c.moves, c.script, c.facts, c.before, len(c.steps)
 
     def shape(language):
         found = lessons(PAGES, language)

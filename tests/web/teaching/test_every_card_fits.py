@@ -14,7 +14,7 @@ CONTROLS = (Path(__file__).parents[2] / "support/controls.js").read_text("utf-8"
 FURTHER = pytest.mark.nightly("all lessons; CI visits the first one, in the language with the longer words")
 SETTLED = """async () => {
     const frame = () => new Promise((done) => requestAnimationFrame(done));
-    for (let count = 0; count < 4; count += 1) await frame(); // a lens measures itself, and is then drawn again
+    for (let count = 0; count < 4; count += 1) await frame(); // a tab measures itself, and is then drawn again
 }"""
 SHOW = """async (card) => {
     await coreto.app.link.post("present", card);

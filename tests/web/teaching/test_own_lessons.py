@@ -40,7 +40,7 @@ def read(tmp_path, content):
 @pytest.mark.parametrize("language", ["en", "pt"])
 def test_example_lesson_in_the_manual_parses_correctly(tmp_path, language):
     first, second = read(tmp_path, example(language)).cards
-    assert (first.answer, first.action[0], first.lens, second.action) == (
+    assert (first.answer, first.action[0], first.tab, second.action) == (
         0,
         "/kill {follower}",
         "log",

@@ -7,9 +7,9 @@ from playwright.sync_api import expect
 
 from coreto.simulator.puzzles.reading import code_of, puzzles
 from tests.support.browser import accessibility_problems
-from tests.support.lenses import press, tab
 from tests.support.pages import shown_cluster
 from tests.support.puzzles import make_moves, open_puzzle, wait_for_move
+from tests.support.tabs import press, tab
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.timeout(400)

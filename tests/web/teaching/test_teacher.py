@@ -11,8 +11,8 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.support.browser import serious_accessibility_problems
-from tests.support.lenses import check_log, log_on_screen, press, tab
 from tests.support.pages import shown_cluster
+from tests.support.tabs import check_log, log_on_screen, press, tab
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.timeout(400)

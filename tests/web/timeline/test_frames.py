@@ -11,7 +11,7 @@ from coreto.journal.traffic_events import Applied, AppliedEntry, Item, LogChange
 from coreto.web.hosting.process_pipes import EventQueue
 from coreto.web.timeline.frames import LOST_SECONDS, REPORT_SECONDS, SAMPLES_MAX, FrameBuilder, frames_of_journal
 from coreto.web.timeline.server_states import REPEAT_SECONDS
-from tests.support.lenses import CHAT_SCRIPT, scripted
+from tests.support.tabs import CHAT_SCRIPT, scripted
 
 
 def sent(number, *, to="s2", time=1.0, **more):

@@ -28,7 +28,7 @@ from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
 from coreto.output.results import ALL_WORDS
 from coreto.teaching.learning_path import KINDS, Step, steps
-from coreto.teaching.lesson import LENSES, LETTERS, Card, Plan
+from coreto.teaching.lesson import LETTERS, TABS, Card, Plan
 from coreto.teaching.lesson_roles import VOTERS_MIN
 from coreto.texts import _, choose_language
 from coreto.texts.user_text import excerpt, with_home
@@ -165,7 +165,7 @@ def _understood_card(card: Card) -> Iterator[str]:
     for fact in card.facts:
         letter = "" if fact.choice is None else f"{LETTERS[fact.choice]}: "
         yield f"   ? {letter}{fact.kind} {fact.value}".rstrip()
-    yield f"   [{LENSES[card.lens][0]}] {card.result}"
+    yield f"   [{TABS[card.tab][0]}] {card.result}"
     yield from (f"   {text}" for text in (card.why, *card.steps) if text)
 
 

@@ -1,4 +1,4 @@
-// The drawing that puzzles and the Election lens share: logs, the wires between servers, and messages that travel.
+// The drawing that puzzles and the Election tab share: logs, the wires between servers, and messages that travel.
 // An element with `data-place` is somewhere that a message can come from or go to.
 
 import { hueClass } from "../base/colours.js";

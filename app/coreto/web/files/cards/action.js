@@ -75,7 +75,7 @@ async function runCardCommand(command, line, card) {
   const { error } = await runCommand(line, command === "slow-disk" ? undoOf(line, card) : undefined);
   if (error) return error;
   if (command === "partition") await afterCommand(isElectionOver);
-  if (command === "skew" && card.lens === "clocks") await afterCommand(hasClockRound);
+  if (command === "skew" && card.tab === "clocks") await afterCommand(hasClockRound);
   return "";
 }
 
@@ -107,7 +107,7 @@ export async function perform(card, { vacant, earlier, began }, previousConditio
   const history = clusterHistory();
   const unchangedState = { acted: history.last, moment: history.last, condition: previousCondition };
   if (vacant.length) return { ...unchangedState, surprises: [{ kind: "vacant", names: vacant }] };
-  if (card.lens.startsWith("sockets")) return { ...unchangedState, surprises: await socketSurprises(card) };
+  if (card.tab.startsWith("sockets")) return { ...unchangedState, surprises: await socketSurprises(card) };
   const { outcomes, typed, error } = await runCardLines(card);
   const message = [...earlier, ...outcomes].at(-1);
   const currentSurprises = () =>

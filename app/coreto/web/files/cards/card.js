@@ -19,7 +19,7 @@ import { presenter, send, showCard } from "./presenter.js";
 
 const UNREMARKED_VOTES_MAX = 3; // more votes from one address are pointed out
 
-/** Shows or hides the parts of a lens that the card is not about. */
+/** Shows or hides the parts of a tab that the card is not about. */
 export function DetailsButton() {
   const toggle = () => {
     learner.hasDetails = !learner.hasDetails;
@@ -57,10 +57,10 @@ function Surprises({ shown }) {
 }
 
 /** The answer, and why. A card without a check cannot tell whether a failed message was meant to fail. @param {{ card: Card, shown: Presented }} props */
-export function Result({ card: { answer, choices, result, facts, lens }, shown }) {
+export function Result({ card: { answer, choices, result, facts, tab }, shown }) {
   if (isSurprised()) return html`<${Surprises} shown=${shown} />`;
   const message = shown.outcomes.at(-1);
-  const hasUnseenTick = lens === "network" && message && message.index > 0; // that lens draws no messages of the chat
+  const hasUnseenTick = tab === "network" && message && message.index > 0; // that tab draws no messages of the chat
   return html`<div class="lesson-result" role="status">
     ${answer !== null && html`<p class="lesson-answer ok">${ballotTexts().answer(letterOf(answer))} ${marked(choices[answer])}</p>`}
     <p class="lesson-why">${hasUnseenTick && html`<b class="ok lesson-stored">“${message.text}” ✓ </b>`}${marked(result)}</p>

@@ -4,7 +4,7 @@ import { commandsOf, isCommand } from "../chat/commands.js";
 import { talk } from "../chat/register.js";
 import { app, goLive } from "../frame/app.js";
 import { clusterHistory } from "../frame/stream.js";
-import { sandboxMoves } from "../lenses/lamport.js";
+import { sandboxMoves } from "../tabs/lamport.js";
 import { objectionsTo } from "../model/challenge.js";
 import { isFinal } from "../model/facts.js";
 import { socketSurprises } from "../sockets/sandbox.js";
@@ -48,7 +48,7 @@ export async function enterLine(line) {
 
 /** @param {import("./types.js").Card} card @param {import("./types.js").Attempt} attempt */
 export async function judge(card, attempt) {
-  if (card.lens.startsWith("sockets")) return socketSurprises(card, true);
+  if (card.tab.startsWith("sockets")) return socketSurprises(card, true);
   const currentObjections = () => objectionsTo(card, clusterHistory(), attempt, sandboxMoves());
   if (card.moves.length) return currentObjections();
   const deadline = Date.now() + GOAL_TIMEOUT_MS;

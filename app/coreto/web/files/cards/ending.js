@@ -102,7 +102,7 @@ function Challenge({ card }) {
     <input aria-label=${texts.line} placeholder=${texts.line} maxlength=${LINE_CHARACTERS_MAX} autocomplete="off" autocapitalize="none" spellcheck=${false} />
     <button disabled=${presenter.isWorking}>${texts.send}</button></form>${!showsCommands && attempt.help < 2 && html`<${TypedLines} />`}`;
   const snippet = card.shown && html`<pre tabindex="0"><code>${card.shown}</code></pre>`;
-  const sandboxHelp = card.lens.startsWith("lamport") && html`<p class="soft">${texts.howInSandbox}</p>`;
+  const sandboxHelp = card.tab.startsWith("lamport") && html`<p class="soft">${texts.howInSandbox}</p>`;
   const takesCommands = card.action.length > 0 || !snippet;
   const controls = card.moves.length ? sandboxHelp : takesCommands && form;
   return html`${task}${snippet}${controls}<div role="status"><${Feedback} /></div><${Help} card=${card} />`;

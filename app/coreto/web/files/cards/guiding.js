@@ -48,7 +48,7 @@ function clickerDirection(key) {
   return 0;
 }
 
-/** With the details, digits and Space belong to the lens. @param {string} key */
+/** With the details, digits and Space belong to the tab. @param {string} key */
 export function takeKey(key) {
   if (isAsking() && isAlone() && choiceFor(key) >= 0) send("predict", choiceFor(key));
   else if (key === " " && learner.hasDetails && page.tab !== "learn") return false;

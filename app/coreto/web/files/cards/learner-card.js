@@ -1,4 +1,4 @@
-// A card: question and answer in one column, beside the lens or under Learn. Somebody alone predicts on the card and
+// A card: question and answer in one column, beside the tab or under Learn. Somebody alone predicts on the card and
 // reads its explanations. A class votes on phones, and hears the explanations from the teacher.
 
 import { Icon } from "../base/icons.js";
@@ -120,7 +120,7 @@ export function LearnerCard() {
     ${hasVotes && html`<button onClick=${() => saveVotes(lesson.name)}>${texts.saveVotes}</button>`}
     <button disabled=${!(shown.card || player.notes.step) || presenter.isWorking} onClick=${back}>${texts.back}</button>
     <button aria-label=${texts.end} title=${texts.end} onClick=${leave}>✕</button>`;
-  return html`<section class="lesson-card ${classNames.filter(Boolean).join(" ")}" aria-label=${lesson.title} data-card=${shown.card} data-lens=${(card ?? lesson.challenge)?.lens}>
+  return html`<section class="lesson-card ${classNames.filter(Boolean).join(" ")}" aria-label=${lesson.title} data-card=${shown.card} data-card-tab=${(card ?? lesson.challenge)?.tab}>
     <p class="row lesson-top"><span class="soft">${marked(title)}</span><span class="end row">
       ${isBeside && html`<${DetailsButton} />`}
       ${mayPresent() && controls}</span></p>

@@ -6,7 +6,7 @@ import { LessonPlayer } from "../model/lesson-player.js";
 export const player = new LessonPlayer();
 
 export const learner = {
-  /** Whether the lens shows more than the card is about. */
+  /** Whether the tab shows more than the card is about. */
   hasDetails: false,
 };
 

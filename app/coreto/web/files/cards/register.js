@@ -1,4 +1,4 @@
-// Puts the lessons into the frame: on the path under Learn, and beside the lenses.
+// Puts the lessons into the frame: on the path under Learn, and beside the tabs.
 
 import { html, useEffect, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
@@ -99,8 +99,8 @@ function OwnLessons() {
 
 const hasLessons = () => page.isLive && page.state.source.hasChat;
 const isPresented = () => Boolean(presenter.shown) && !isElsewhere();
-const isOnLens = () => isPresented() && page.tab !== "learn";
-const isHeld = () => isOnLens() && page.tab !== "chat" && !app.player.live && app.player.at === page.cardMoment;
+const isOnTab = () => isPresented() && page.tab !== "learn";
+const isHeld = () => isOnTab() && page.tab !== "chat" && !app.player.live && app.player.at === page.cardMoment;
 const hasNote = () => isPresented() && !presenter.isWorking && (isHeld() || isForgotten());
 
 function Lessons() {
@@ -110,7 +110,7 @@ function Lessons() {
 
 addLearnSection({ order: 10, View: Lessons });
 addLearnSection({ order: 20, View: OwnLessons });
-addPanel({ name: "learner", place: "side", isShown: isOnLens, View: LearnerCard });
+addPanel({ name: "learner", place: "side", isShown: isOnTab, View: LearnerCard });
 addPanel({ name: "held", place: "top", isShown: hasNote, View: HeldNote });
 
 addListener(hear);

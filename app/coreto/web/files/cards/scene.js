@@ -1,4 +1,4 @@
-// Sets the page to what a card shows: its lens, its sandbox or script, its moment, and its own message.
+// Sets the page to what a card shows: its tab, its sandbox or script, its moment, and its own message.
 
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { talk } from "../chat/register.js";
@@ -7,9 +7,9 @@ import { app, change, goLive, page, showTab } from "../frame/app.js";
 import { clusterHistory } from "../frame/stream.js";
 import { stepsNow, walkTo } from "../frame/walk.js";
 import { closeScript, showChapter } from "../learn/script.js";
-import { showBully } from "../lenses/bully.js";
-import { journeySteps, latestMessage } from "../lenses/entries.js";
-import { sandboxMoves, showLamport } from "../lenses/lamport.js";
+import { showBully } from "../tabs/bully.js";
+import { journeySteps, latestMessage } from "../tabs/entries.js";
+import { sandboxMoves, showLamport } from "../tabs/lamport.js";
 import { commitMoment, fateOf } from "../model/facts.js";
 import { votersOf } from "../model/cluster.js";
 import { sandbox, showSocketChallenge, showSocketQuestion, showSockets } from "../sockets/sandbox.js";
@@ -24,7 +24,7 @@ const RULES = { lamport: "book", "lamport-by-course": "course", "lamport-by-vect
 
 const ROUTE_SECONDS = 0.5; // after a commit; a line stays lit for a second, and the reply has passed by then
 
-/** Tell the lenses which messages are the lesson's own. @param {Pick<Presented, "earlier" | "outcomes"> | null} shown */
+/** Tell the tabs which messages are the lesson's own. @param {Pick<Presented, "earlier" | "outcomes"> | null} shown */
 export function pin(shown) {
   const { earlier = [], outcomes = [] } = shown ?? {};
   const storedMessages = [...earlier, ...outcomes].filter(({ index }) => index);
@@ -49,7 +49,7 @@ export function showPlain(tab) {
 }
 
 /** @param {Card} card */
-export const tabOf = ({ lens }) => lens.split("-")[0];
+export const tabOf = ({ tab }) => tab.split("-")[0];
 
 /** Whether the journal no longer has the card's moment, as after a reload half an hour later. */
 export const isForgotten = () => player.picture.moment > 0 && player.picture.moment < clusterHistory().first;
@@ -77,8 +77,8 @@ export function showPicture(card) {
   if (kind === "challenge" && tabOf(card) === "sockets") showSocketChallenge(card, storedChallengeMoves());
   else if (kind === "challenge" && card.moves.length) showLamport("vector", storedChallengeMoves());
   keepMoment();
-  if (kind === "result" && card.lens === "log-at-commit" && !card.script) holdCommit();
-  if (kind === "result" && card.lens === "network" && page.pinned?.isOwn) holdRoute();
+  if (kind === "result" && card.tab === "log-at-commit" && !card.script) holdCommit();
+  if (kind === "result" && card.tab === "network" && page.pinned?.isOwn) holdRoute();
   if (step) holdStep(step);
 }
 
@@ -91,21 +91,21 @@ export function keepMoment() {
   change({ cardMoment: heldAt, selected: "" });
 }
 
-/** Show the phase of the lens that belongs to a step of the card. @param {number} step */
+/** Show the phase of the tab that belongs to a step of the card. @param {number} step */
 function holdStep(step) {
   const steps = stepsNow();
   const index = steps.findLastIndex(({ phase }) => phase <= step);
   if (index >= 0) walkTo(steps, index);
 }
 
-/** Show the lens of a card whose action is done. @param {Card} card */
+/** Show the tab of a card whose action is done. @param {Card} card */
 function showResult(card) {
-  const { lens, moves, script } = card;
+  const { tab, moves, script } = card;
   showPlain(tabOf(card));
   if (script) showChapter(script.split(" ")[0], Number(script.split(" ")[1]), tabOf(card));
-  else if (lens === "election-bully") showBully(moves);
+  else if (tab === "election-bully") showBully(moves);
   else if (tabOf(card) === "sockets") showSockets(card);
-  else if (tabOf(card) === "lamport") showLamport(RULES[lens], moves);
+  else if (tabOf(card) === "lamport") showLamport(RULES[tab], moves);
   else if (tabOf(card) === "chat") showChat(card);
 }
 
@@ -139,8 +139,8 @@ function holdRoute() {
 }
 
 /** An answer about the order of messages is true only of the chat as it was then. @param {Card} card */
-function showChat({ lens, choices }) {
-  const byClock = lens === "chat-by-clock";
+function showChat({ tab, choices }) {
+  const byClock = tab === "chat-by-clock";
   const message = byClock || page.pinned?.isOwn ? page.pinned?.stored.at(-1) : undefined;
   talk.stretch.follows = true;
   talk.change({

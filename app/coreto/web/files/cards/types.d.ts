@@ -8,10 +8,10 @@ export interface Card {
   choices: string[];
   answer: number | null;
   action: string[];
-  lens: string;
+  tab: string;
   result: string;
   shown: string;
-  /** What happens in the sandbox of the lens. */
+  /** What happens in the sandbox of the tab. */
   moves: string[];
   /** The name of a script and the number of a chapter, or "". */
   script: string;
@@ -21,9 +21,9 @@ export interface Card {
   why: string;
   /** For each choice, what is wrong with it. */
   reasons: string[];
-  /** A text for each phase of the lens. */
+  /** A text for each phase of the tab. */
   steps: string[];
-  /** The moves, or the script, that the lens shows while the question is open. */
+  /** The moves, or the script, that the tab shows while the question is open. */
   before: string[] | null;
 }
 

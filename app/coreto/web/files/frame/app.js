@@ -66,7 +66,7 @@ export const page = {
   lessonMoments: [],
   /** When the action of the card whose result is shown began, or 0. */
   cardActed: 0,
-  /** Whether a lesson is presented, so that the lenses leave out what the bots write. */
+  /** Whether a lesson is presented, so that the tabs leave out what the bots write. */
   isGuided: false,
   /** Whether the letters are large, for a projector. */
   isLarge: false,

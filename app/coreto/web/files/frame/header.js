@@ -8,7 +8,7 @@ import { html, useSize } from "../base/view.js";
 import { LANGUAGES, language, setLanguage } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
 import { app, change, page, showTab, toggleUnfolded } from "./app.js";
-import { isPhone } from "./lens-size.js";
+import { isPhone } from "./tab-size.js";
 import { Verdict } from "./verdict.js";
 import { currentTab, offeredTabs } from "./walk.js";
 

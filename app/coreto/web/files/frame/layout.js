@@ -1,4 +1,4 @@
-// The frame around every lens.
+// The frame around every tab.
 
 import { html, useSize } from "../base/view.js";
 import { frameTexts } from "../texts/frame.js";
@@ -6,7 +6,7 @@ import { ActiveFaults } from "./active-faults.js";
 import { page } from "./app.js";
 import { FaultKeys, RoleMenu, isTeacher } from "./breaking.js";
 import { Header } from "./header.js";
-import { isCramped, lensSize, scrollsAsWhole } from "./lens-size.js";
+import { isCramped, tabSize, scrollsAsWhole } from "./tab-size.js";
 import { panels } from "./registry.js";
 import { isStale } from "./status.js";
 import { Timeline } from "./timeline.js";
@@ -17,11 +17,11 @@ import { currentTab } from "./walk.js";
 const panelsAt = (place) => panels.filter((panel) => panel.place === place && panel.isShown()).map(({ name, View }) => html`<${View} key=${name} />`);
 
 /** @param {{ tab: import("./registry.js").Tab }} props */
-function Lens({ tab }) {
+function TabContent({ tab }) {
   const { ref, width, height, rem } = useSize();
-  if (width) Object.assign(lensSize, { width: width / rem, height: scrollsAsWhole() ? Infinity : height / rem });
-  return html`<div class="lens-room" ref=${ref}>
-    <main class="lens lens-${tab.name} ${isCramped() ? "cramped" : ""}" key=${tab.name} tabindex="0"><${tab.View} /></main></div>`;
+  if (width) Object.assign(tabSize, { width: width / rem, height: scrollsAsWhole() ? Infinity : height / rem });
+  return html`<div class="tab-room" ref=${ref}>
+    <main class="tab-content tab-${tab.name} ${isCramped() ? "cramped" : ""}" key=${tab.name} tabindex="0"><${tab.View} /></main></div>`;
 }
 
 export function Layout() {
@@ -35,7 +35,7 @@ export function Layout() {
     <div class="middle">
       <div class="band"><${VerdictDetails} />${panelsAt("top")}</div>
       <div class="columns">
-        <${Lens} tab=${tab} />
+        <${TabContent} tab=${tab} />
         ${side.length > 0 && html`<aside class="side" tabindex="0">${side}</aside>`}
       </div>
       <div class="floating">${notice && html`<p class="notice page-notice" role="alert">${notice}</p>`}<${RoleMenu} /></div>

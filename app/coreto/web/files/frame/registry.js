@@ -3,9 +3,9 @@
 /** @typedef {import("../base/view.js").View} View */
 
 /**
- * @typedef {object} Step One step of a lens's explanation.
+ * @typedef {object} Step One step of a tab's explanation.
  * @property {number} time the moment that the step shows, in Unix seconds
- * @property {number} phase the lens's own number for the step
+ * @property {number} phase the tab's own number for the step
  * @property {number} [subject] what the steps are about, such as the index of an entry
  */
 
@@ -26,7 +26,7 @@
 /**
  * @typedef {object} Panel
  * @property {string} name
- * @property {"top" | "side" | "over" | "tools"} place above the lens, beside it, over it, or among the fault keys
+ * @property {"top" | "side" | "over" | "tools"} place above the tab, beside it, over it, or among the fault keys
  * @property {() => boolean} isShown
  * @property {() => View} View
  */

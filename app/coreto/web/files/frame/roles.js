@@ -1,4 +1,4 @@
-// How the lenses name a role.
+// How the tabs name a role.
 
 import { html } from "../base/view.js";
 import { isPresent, unknownServers } from "../model/cluster.js";

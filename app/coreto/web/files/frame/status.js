@@ -1,4 +1,4 @@
-// The sentences with which the lenses describe the whole cluster.
+// The sentences with which the tabs describe the whole cluster.
 
 import { servers } from "../model/cluster.js";
 import { isStarting, summaryOf } from "../model/health.js";

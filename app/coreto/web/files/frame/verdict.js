@@ -63,7 +63,7 @@ export function Verdict() {
   return html`<div class="verdict-line unfolds" ref=${ref} role="status">${condition && pill}</div>`;
 }
 
-/** They stand above the lens and not over it, because they name the servers that it draws. */
+/** They stand above the tab and not over it, because they name the servers that it draws. */
 export function VerdictDetails() {
   const line = page.unfolded === "verdict" && verdictNow()?.line;
   if (!line) return null;

@@ -1,4 +1,4 @@
-// Steps at the presenter's pace: a lens names its steps, and Space goes from one to the next.
+// Steps at the presenter's pace: a tab names its steps, and Space goes from one to the next.
 
 import { html } from "../base/view.js";
 import { frameTexts } from "../texts/frame.js";
@@ -28,7 +28,7 @@ export function walkTo(steps, index) {
 
 export const stepsNow = () => page.walk?.steps ?? (page.isScript ? [] : (currentTab().steps?.() ?? []));
 
-/** Begin the steps of the open lens, or go to the next one; after the last, return to the present. Return false if there are none. */
+/** Begin the steps of the open tab, or go to the next one; after the last, return to the present. Return false if there are none. */
 export function nextStep() {
   const steps = stepsNow();
   const index = page.walk ? page.walk.place + 1 : 0;

@@ -1,4 +1,4 @@
-// The panels of a protocol script: its chapters above the lens, its text beside it.
+// The panels of a protocol script: its chapters above the tab, its text beside it.
 
 import { Icon } from "../base/icons.js";
 import { html } from "../base/view.js";

@@ -1,8 +1,8 @@
-// A protocol script in the lenses. Coreto plays it in the simulator, and sends a frame for each step (web/teaching/protocol_scripts.py).
+// A protocol script in the tabs. Coreto plays it in the simulator, and sends a frame for each step (web/teaching/protocol_scripts.py).
 
 import { app, change, page, showTab } from "../frame/app.js";
 import { showCluster } from "../frame/stream.js";
-import { scriptEntries } from "../lenses/entries.js";
+import { scriptEntries } from "../tabs/entries.js";
 import { Player } from "../model/player.js";
 import { language } from "../texts/catalogue.js";
 
@@ -28,7 +28,7 @@ import { language } from "../texts/catalogue.js";
  * @property {number} place how many commands of the script have been played
  * @property {boolean} isOver
  * @property {string} story the text that is true now, or ""
- * @property {string} watched the entry that the Log lens follows, or ""
+ * @property {string} watched the entry that the Log tab follows, or ""
  */
 
 export const NEXT = "next";

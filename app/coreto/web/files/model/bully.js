@@ -1,4 +1,4 @@
-// The sandbox of the Election lens: the same faults under Bully, and under Coreto's election by majority.
+// The sandbox of the Election tab: the same faults under Bully, and under Coreto's election by majority.
 //
 // Bully is the textbook's form: an election begins when a server misses its coordinator, or starts again. For Coreto
 // this gives only the state after everything has settled; a test compares it with the real servers.

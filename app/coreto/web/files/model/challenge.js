@@ -33,7 +33,7 @@ const nextHarm = ({ told }, moment) =>
  * @param {Parameters<typeof surprisesOf>[0]} card
  * @param {History} history
  * @param {Pick<Attempt, "began" | "messages">} attempt
- * @param {string[]} moves those in the sandbox of the Lamport lens
+ * @param {string[]} moves those in the sandbox of the Lamport tab
  */
 export function objectionsTo(card, history, attempt, moves = []) {
   const evidence = { history, began: attempt.began, moves };

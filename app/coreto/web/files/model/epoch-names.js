@@ -1,4 +1,4 @@
-// Names the epochs on the board of a puzzle. An epoch is a number and the server that ran for it. As in the Log lens,
+// Names the epochs on the board of a puzzle. An epoch is a number and the server that ran for it. As in the Log tab,
 // the number is enough unless two servers have used it.
 
 /** @typedef {import("../puzzles/types.js").Board} Board */

@@ -19,7 +19,7 @@ import { entryOfStored } from "./pinned.js";
  * @property {History} history
  * @property {number} began when the lesson, or the attempt at its challenge, began
  * @property {number} [at] the moment that is judged; the present without it
- * @property {string[]} [moves] those in the sandbox of the Lamport lens
+ * @property {string[]} [moves] those in the sandbox of the Lamport tab
  * @property {import("./pinned.js").Stored & { code: string }} [message] the lesson's latest one
  */
 

@@ -1,6 +1,6 @@
-// The events that the Lamport lens counts: those of people, from the log, or those of programs, from their messages.
+// The events that the Lamport tab counts: those of people, from the log, or those of programs, from their messages.
 //
-// Every event is counted once, when it becomes known, and keeps its number. The lens draws only the latest few.
+// Every event is counted once, when it becomes known, and keeps its number. The tab draws only the latest few.
 
 import { Counter, giveVectors } from "./lamport.js";
 import { isSame } from "./log-tail.js";

@@ -1,5 +1,5 @@
 // What is known of a cluster. A server that cannot be reached may have done anything since its last report, so every
-// state that leaves the history has passed through `known`, and no lens can count or quote that report.
+// state that leaves the history has passed through `known`, and no tab can count or quote that report.
 
 /** @typedef {import("./types.js").State} State */
 

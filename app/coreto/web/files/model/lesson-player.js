@@ -44,7 +44,7 @@ export const isShow = (line) => /^\/(show|mostrar) /.test(line);
 const hasTask = ({ action, choices, facts }) => action.length + choices.length + facts.length > 0;
 
 /** @param {Card} card */
-const drawsCluster = ({ moves, script, lens }) => !moves.length && !script && lens !== "learn";
+const drawsCluster = ({ moves, script, tab }) => !moves.length && !script && tab !== "learn";
 
 /** @param {Card} card */
 const needsCluster = (card) =>
@@ -163,7 +163,7 @@ export class LessonPlayer {
     const live = { moment: 0, step: 0 };
     if (!shown || !card || this.isResuming)
       return { ...live, kind: this.ending === "challenge" ? "challenge" : "none" };
-    const followsAction = !card.moves.length && !card.lens.startsWith("lamport");
+    const followsAction = !card.moves.length && !card.tab.startsWith("lamport");
     if (isOpen && this.isActing && card.action.length && followsAction) return { ...live, kind: "cluster" };
     const moment = drawsCluster(card) ? shown.moment : 0;
     if (isOpen) return { kind: "question", moment, step: 0 };

@@ -1,4 +1,4 @@
-// Which servers share a machine, and the order in which the lenses draw them.
+// Which servers share a machine, and the order in which the tabs draw them.
 
 import { servers } from "./cluster.js";
 

@@ -158,7 +158,7 @@
  * @property {string[]} talked in a tapped system, the pairs of containers that have exchanged a message
  * @property {boolean} hasStream whether the log is in a stream of NATS
  * @property {import("./sources.js").Source} source
- * @property {Map<number, Entry>} [settled] committed entries that a lens knows although the logs' ends no longer list them
+ * @property {Map<number, Entry>} [settled] committed entries that a tab knows although the logs' ends no longer list them
  * @property {Told[]} broken the latest violations of rules
  * @property {Measurement | null} measured the latest check of a live cluster
  * @property {boolean} isCheckCurrent whether no event has outdated that check

@@ -3,7 +3,7 @@
 import { html } from "../base/view.js";
 import { page } from "../frame/app.js";
 import { breakIt, canBreak } from "../frame/breaking.js";
-import { isCramped } from "../frame/lens-size.js";
+import { isCramped } from "../frame/tab-size.js";
 import { rolesOf } from "../model/cluster.js";
 import { isBlocked } from "../model/state.js";
 import { CLIENTS } from "../model/stage.js";

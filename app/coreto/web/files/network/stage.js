@@ -7,7 +7,7 @@ import { unbroken } from "../base/unbroken.js";
 import { html, useSize, useState } from "../base/view.js";
 import { app, change, page } from "../frame/app.js";
 import { breakIt, canBreak, toggleRole } from "../frame/breaking.js";
-import { isCramped } from "../frame/lens-size.js";
+import { isCramped } from "../frame/tab-size.js";
 import { panels } from "../frame/registry.js";
 import { Host, lookOf, partLook, partOf, wearsRoof } from "../frame/roles.js";
 import { summarySentence } from "../frame/status.js";
@@ -17,7 +17,7 @@ import { hasSeveralMachines } from "../model/machines.js";
 import { CLIENTS, cornersOf, labelBox, linesOf, planOf, sidesOf } from "../model/stage.js";
 import { namedCoordinators } from "../tap/shown.js";
 import { networkTexts } from "../texts/network.js";
-import { tapLensTexts } from "../texts/tap-lenses.js";
+import { tapTabTexts } from "../texts/tap-tabs.js";
 import { AboutMessage, Dots, isShown, shownName, stageChoices } from "./dots.js";
 
 /** @typedef {import("../model/stage.js").Plan} Plan */
@@ -59,7 +59,7 @@ function Node({ name, box, named }) {
     aria-pressed=${page.selected === name} data-role=${name} onClick=${() => toggleRole(name)}>
     ${(wearsRoof(role) || isNamed) && html`<${Roof} />`}<b>${!isTall && role.life !== "up" && `${partOf(role)[0]} `}${shownName(name)}</b>
     ${hasPart && html`<span class=${isTall ? partLook(role) : "unseen"}>${partOf(role)}</span>`}
-    ${isNamed && role.life === "up" && html`<span class=${isTall ? "guess" : "unseen"}>${tapLensTexts().coordinator}</span>`}
+    ${isNamed && role.life === "up" && html`<span class=${isTall ? "guess" : "unseen"}>${tapTabTexts().coordinator}</span>`}
   </button>`;
 }
 

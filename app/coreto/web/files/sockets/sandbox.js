@@ -1,4 +1,4 @@
-// The state of the Sockets lens: the moves that are shown, and what real sockets did with them.
+// The state of the Sockets tab: the moves that are shown, and what real sockets did with them.
 
 import { app } from "../frame/app.js";
 import { requestIdMistakes } from "../model/request-ids.js";
@@ -41,7 +41,7 @@ export async function showMoves(moves) {
   app.draw();
 }
 
-/** Show the moves of a card. Without a card, the lens is not offered. @param {Card | null} card */
+/** Show the moves of a card. Without a card, the tab is not offered. @param {Card | null} card */
 export function showSockets(card) {
   Object.assign(sandbox, { card, isChallenge: false, isAsking: false });
   if (card) showMoves([...card.moves]);

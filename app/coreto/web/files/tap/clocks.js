@@ -1,10 +1,10 @@
-// The Clocks lens for a tapped system: its own requests for the time, with their answers.
+// The Clocks tab for a tapped system: its own requests for the time, with their answers.
 
 import { html } from "../base/view.js";
 import { page } from "../frame/app.js";
 import { servers } from "../model/cluster.js";
 import { listOf, timeOfDay } from "../texts/catalogue.js";
-import { tapLensTexts } from "../texts/tap-lenses.js";
+import { tapTabTexts } from "../texts/tap-tabs.js";
 import { duration, moment, open, receiversOf, shownMessage, tap } from "./shown.js";
 
 /** @typedef {import("./store.js").Decoded} Decoded */
@@ -23,7 +23,7 @@ export function latestOfClocks() {
 
 /** @param {Decoded} message */
 function timeIn({ reading: { time, refused } }) {
-  if (refused) return tapLensTexts().clocks.refused;
+  if (refused) return tapTabTexts().clocks.refused;
   return time === undefined ? "?" : timeOfDay(time, !Number.isInteger(time));
 }
 
@@ -33,13 +33,13 @@ function difference(request) {
   const replyTime = answerTo(request)?.reading.time;
   if (requestTime === undefined || replyTime === undefined) return "?";
   const isRounded = Number.isInteger(requestTime) || Number.isInteger(replyTime);
-  if (isRounded && Math.abs(replyTime - requestTime) < 1) return tapLensTexts().clocks.underOneSecond;
+  if (isRounded && Math.abs(replyTime - requestTime) < 1) return tapTabTexts().clocks.underOneSecond;
   return (replyTime > requestTime ? "+" : "") + duration(replyTime - requestTime);
 }
 
 /** @param {{ request: Decoded }} props */
 function Exchange({ request }) {
-  const { clocks: texts, noAnswer } = tapLensTexts();
+  const { clocks: texts, noAnswer } = tapTabTexts();
   const answer = answerTo(request);
   const selectedMessage = shownMessage();
   /** @param {Decoded} message @param {string} side @param {string} label */
@@ -63,11 +63,11 @@ function Exchange({ request }) {
 function Askers({ all }) {
   const names = new Set([...servers(page.state).map(({ name }) => name), ...all.map(({ source }) => source)]);
   return html`<table class="tap-askers">
-    <thead><tr>${tapLensTexts().clocks.columns.map((title) => html`<th>${title}</th>`)}</tr></thead>
+    <thead><tr>${tapTabTexts().clocks.columns.map((title) => html`<th>${title}</th>`)}</tr></thead>
     <tbody>${[...names].map((name) => {
       const ownRequests = all.filter(({ source }) => source === name);
       const lastRequest = ownRequests.at(-1);
-      return html`<tr><th scope="row">${name}${name === page.state.coordinator && html` <span class="guess">${tapLensTexts().coordinator}</span>`}</th>
+      return html`<tr><th scope="row">${name}${name === page.state.coordinator && html` <span class="guess">${tapTabTexts().coordinator}</span>`}</th>
         <td>${ownRequests.length}</td><td>${lastRequest && lastRequest.pattern !== "request" ? "–" : ownRequests.filter(answerTo).length}</td>
         <td>${lastRequest ? `${listOf(receiversOf(lastRequest))} · ${timeOfDay(lastRequest.time)}` : "–"}</td></tr>`;
     })}</tbody>
@@ -76,7 +76,7 @@ function Askers({ all }) {
 
 /** @param {{ all: Decoded[], chosen: Decoded }} props */
 function Latest({ all, chosen }) {
-  const { clocks: texts, noAnswer } = tapLensTexts();
+  const { clocks: texts, noAnswer } = tapTabTexts();
   return html`<table class="tap-requests">
     <thead><tr><th>${texts.latest}</th><th>${texts.told}</th><th>${texts.roundTrip}</th><th>${texts.difference}</th></tr></thead>
     <tbody>${all
@@ -97,13 +97,13 @@ function Latest({ all, chosen }) {
 
 /** A publication has no answer, and may as well tell the time as ask for it. @param {Decoded} message */
 function headline(message) {
-  const texts = tapLensTexts().clocks;
+  const texts = tapTabTexts().clocks;
   if (message.pattern !== "request") return texts.tells(message.source, message.kind);
   return texts.asks(message.source, listOf(receiversOf(message)));
 }
 
 export function TappedClocks() {
-  const texts = tapLensTexts().clocks;
+  const texts = tapTabTexts().clocks;
   const allRequests = requests();
   const shown = shownMessage();
   const chosen =

@@ -1,11 +1,11 @@
-// The Copies lens for a tapped system: which server has got which chat message.
+// The Copies tab for a tapped system: which server has got which chat message.
 
 import { html, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { partLook, partOf } from "../frame/roles.js";
 import { servers } from "../model/cluster.js";
 import { timeOfDay } from "../texts/catalogue.js";
-import { tapLensTexts } from "../texts/tap-lenses.js";
+import { tapTabTexts } from "../texts/tap-tabs.js";
 import { duration, moment, open, shownMessage, tap } from "./shown.js";
 
 /** @typedef {import("./store.js").Decoded} Decoded */
@@ -30,7 +30,7 @@ const isSettled = (post) => post.time <= app.player.at - TRAVEL_SECONDS;
 
 /** @param {{ post: Decoded, server: string, chosen?: Decoded }} props */
 function Cell({ post, server, chosen }) {
-  const texts = tapLensTexts().copies;
+  const texts = tapTabTexts().copies;
   const hop = arrival(post, server);
   if (!hop)
     return isSettled(post) ? html`<td class="missing warn">${texts.unseen}</td>` : html`<td class="soft">…</td>`;
@@ -40,7 +40,7 @@ function Cell({ post, server, chosen }) {
 }
 
 export function TappedCopies() {
-  const texts = tapLensTexts().copies;
+  const texts = tapTabTexts().copies;
   const [onlyMissing, setOnlyMissing] = useState(false);
   const columns = servers(page.state);
   const allPosts = posts();

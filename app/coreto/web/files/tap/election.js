@@ -1,4 +1,4 @@
-// The Election lens for a tapped system: its own calls, answers and announcements, one below the other.
+// The Election tab for a tapped system: its own calls, answers and announcements, one below the other.
 
 import { Roof } from "../base/icons.js";
 import { html, useLayoutEffect, useRef } from "../base/view.js";
@@ -9,7 +9,7 @@ import { NextButton, currentStep } from "../frame/walk.js";
 import { rolesOf } from "../model/cluster.js";
 import { listOf, timeOfDay } from "../texts/catalogue.js";
 import { electionTexts } from "../texts/election.js";
-import { tapLensTexts } from "../texts/tap-lenses.js";
+import { tapTabTexts } from "../texts/tap-tabs.js";
 import { duration, moment, namedCoordinators, open, receiversOf, sentenceOf, shownMessage, tap } from "./shown.js";
 
 /** @typedef {import("./store.js").Decoded} Decoded */
@@ -57,7 +57,7 @@ export function electionSteps() {
 
 /** @param {Row} row */
 function describe({ message, told }) {
-  const texts = tapLensTexts().election;
+  const texts = tapTabTexts().election;
   if (told || !message) return told ? `${sentenceOf(told)}.` : "";
   const others = listOf(receiversOf(message)) || texts.nobody;
   return (message.pattern === "reply" ? texts.answers : texts.calls)(message.source, others, message.kind);
@@ -65,7 +65,7 @@ function describe({ message, told }) {
 
 /** @param {Row[]} rows @param {string[]} named */
 function headline(rows, named) {
-  const texts = tapLensTexts().election;
+  const texts = tapTabTexts().election;
   if (currentStep() && rows.length) return describe(rows[rows.length - 1]);
   if (named.length) return named.length > 1 ? texts.several(named) : texts.one(named[0]);
   const lastAnnouncement = app.player.toldUntil().findLast(({ event }) => event.coordinator);
@@ -74,7 +74,7 @@ function headline(rows, named) {
 
 /** @param {{ role: import("../model/types.js").Role, isNamed: boolean }} props */
 function Head({ role, isNamed }) {
-  const texts = tapLensTexts();
+  const texts = tapTabTexts();
   const rankReply = tap.store.until("rank", moment()).findLast((reply) => receiversOf(reply).includes(role.name));
   return html`<li class=${role.life} data-server=${role.name}>
     <button class="server" title=${role.name} aria-pressed=${page.selected === role.name} onClick=${() => toggleRole(role.name)}><b>${role.name}</b></button>
@@ -86,7 +86,7 @@ function Head({ role, isNamed }) {
 
 /** An arrow from the sender to each receiver. @param {{ row: Row, columns: string[] }} props */
 function Arrows({ row: { message, told }, columns }) {
-  const texts = tapLensTexts();
+  const texts = tapTabTexts();
   const centreOfColumn = (/** @type {string} */ name) => (100 * (columns.indexOf(name) + 0.5)) / columns.length;
   const source = message?.source ?? told?.event.name;
   const from = centreOfColumn(source);
@@ -104,7 +104,7 @@ function Arrows({ row: { message, told }, columns }) {
 
 /** @param {{ rows: Row[], columns: string[] }} props */
 function Rows({ rows, columns }) {
-  const texts = tapLensTexts().election;
+  const texts = tapTabTexts().election;
   const selectedMessage = shownMessage();
   return rows.map((row, index) => {
     const pause = index ? row.time - rows[index - 1].time : 0;
@@ -120,7 +120,7 @@ function Rows({ rows, columns }) {
 }
 
 export function TappedElection() {
-  const texts = tapLensTexts().election;
+  const texts = tapTabTexts().election;
   const box = useRef(/** @type {Element | null} */ (null));
   const rows = rowsNow();
   const named = namedCoordinators();

@@ -1,12 +1,12 @@
-// The Lamport lens for a tapped system: the values that its programs really sent.
+// The Lamport tab for a tapped system: the values that its programs really sent.
 
 import { html, useSize } from "../base/view.js";
 import { app, change, page } from "../frame/app.js";
-import { LANE_MIN, Lanes } from "../lenses/lamport-lanes.js";
+import { LANE_MIN, Lanes } from "../tabs/lamport-lanes.js";
 import { inOrder, rolesOf } from "../model/cluster.js";
 import { count } from "../model/lamport.js";
 import { lamportTexts } from "../texts/lamport.js";
-import { tapLensTexts } from "../texts/tap-lenses.js";
+import { tapTabTexts } from "../texts/tap-tabs.js";
 import { MessageCard } from "./panels.js";
 import { hold, latest, moment, passesOn, receiversOf, tap } from "./shown.js";
 import { isMessage } from "./store.js";
@@ -72,7 +72,7 @@ function eventsOf(messages, lanes) {
 
 /** What the program of an event sent and received around it. @param {{ event: Counted, message: Decoded }} props */
 function ValueCard({ event: { who, type, label, shown, id }, message }) {
-  const texts = tapLensTexts().lamport;
+  const texts = tapTabTexts().lamport;
   const { time } = tap.store.byId.get(id.replace(">", "")) ?? message;
   /** @param {import("./store.js").Entry} entry */
   const isItsOwn = (entry) => isOwn(entry) && entry.source === who && entry !== message && entry.stamp !== null;
@@ -97,7 +97,7 @@ function ValueCard({ event: { who, type, label, shown, id }, message }) {
 }
 
 export function TappedLamport() {
-  const texts = tapLensTexts().lamport;
+  const texts = tapTabTexts().lamport;
   const { zones, pastHelp, concurrentHelp } = lamportTexts();
   const { ref, height, rem } = useSize();
   const laneCount = Math.min(LANES_MAX, Math.max(LANES_MIN, Math.floor((height / rem - AROUND_REM) / LANE_MIN)));

@@ -8,7 +8,7 @@ import { StageView } from "../network/stage.js";
 import { clockTexts } from "../texts/clocks.js";
 import { electionTexts } from "../texts/election.js";
 import { logTexts } from "../texts/log.js";
-import { tapLensTexts } from "../texts/tap-lenses.js";
+import { tapTabTexts } from "../texts/tap-tabs.js";
 import { tapTexts } from "../texts/tap.js";
 import { TappedClocks, latestOfClocks } from "./clocks.js";
 import { TappedCopies, latestOfCopies } from "./copies.js";
@@ -51,7 +51,7 @@ addTab({
   name: "copies",
   source: "tap",
   order: 55,
-  label: () => tapLensTexts().copies.tab,
+  label: () => tapTabTexts().copies.tab,
   isOffered: () => tap.store.hasActs,
   View: TappedCopies,
 });

@@ -46,7 +46,7 @@ export class Store {
     this.entries = [];
     /** @type {Map<string, Decoded>} */
     this.byId = new Map();
-    /** The first hops that each lens shows. @type {Record<Subject, Decoded[]>} */
+    /** The first hops that each tab shows. @type {Record<Subject, Decoded[]>} */
     this.subjects = { election: [], time: [], rank: [], posts: [] };
     /** Whether the journal says what any message is for. */
     this.hasActs = false;

@@ -1,4 +1,4 @@
-// The texts of the Clocks lens.
+// The texts of the Clocks tab.
 
 import { decimal, listOf, section } from "./catalogue.js";
 

@@ -1,4 +1,4 @@
-// The texts of the Election lens.
+// The texts of the Election tab.
 
 import { decimal, listOf, section } from "./catalogue.js";
 

@@ -1,4 +1,4 @@
-// The texts of the frame: header, fault keys and timeline, and the words that several lenses share.
+// The texts of the frame: header, fault keys and timeline, and the words that several tabs share.
 
 import { listOf, section } from "./catalogue.js";
 

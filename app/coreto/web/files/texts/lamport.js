@@ -1,4 +1,4 @@
-// The texts of the Lamport lens.
+// The texts of the Lamport tab.
 
 import { section } from "./catalogue.js";
 

@@ -1,4 +1,4 @@
-// The texts of the Overview and of the Log lens.
+// The texts of the Overview and of the Log tab.
 
 import { listOf, section } from "./catalogue.js";
 

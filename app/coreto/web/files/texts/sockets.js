@@ -1,4 +1,4 @@
-// The texts of the Sockets lens.
+// The texts of the Sockets tab.
 
 import { section } from "./catalogue.js";
 

@@ -1,4 +1,4 @@
-// What the lenses say about an entry of the log, and which message they follow.
+// What the tabs say about an entry of the log, and which message they follow.
 
 import { app, isTextOnItsWay, page, textOf } from "../frame/app.js";
 import { votersOf } from "../model/cluster.js";

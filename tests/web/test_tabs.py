@@ -10,7 +10,7 @@ from playwright.sync_api import expect
 from coreto.journal.events import ClockRound, FaultChanged, Promised, RoleChanged
 from coreto.journal.traffic_events import LogChanged
 from tests.support.browser import serious_accessibility_problems
-from tests.support.lenses import (
+from tests.support.tabs import (
     CHAT_SCRIPT,
     check_log,
     exported,

@@ -1,4 +1,4 @@
-// The Election lens: ranks, timers as rings, promises beside the logs, and the five phases.
+// The Election tab: ranks, timers as rings, promises beside the logs, and the five phases.
 
 import { hueClass } from "../base/colours.js";
 import { Roof } from "../base/icons.js";
@@ -7,7 +7,7 @@ import { html, useState } from "../base/view.js";
 import { Letter, LogTiles, Wires } from "../board/drawing.js";
 import { app, page } from "../frame/app.js";
 import { toggleRole } from "../frame/breaking.js";
-import { isCramped, isPhone, lensSize } from "../frame/lens-size.js";
+import { isCramped, isPhone, tabSize } from "../frame/tab-size.js";
 import { addTab } from "../frame/registry.js";
 import { Host, lookOf, partLook, partOf, unknownSince, wearsRoof } from "../frame/roles.js";
 import { isStale, summarySentence } from "../frame/status.js";
@@ -29,7 +29,7 @@ import { BullySandbox, bullySteps, isBullyShown, showBully } from "./bully.js";
 const RING_SECONDS_MIN = 2;
 const ROOMY_MAX = 5; // more servers get smaller rings
 const ON_BOARD_MAX = 3; // more servers have speech bubbles instead of logs and messages
-const LOW_BOARD_REM = { width: 60, height: 26 }; // a cramped lens of this size still has room for the board
+const LOW_BOARD_REM = { width: 60, height: 26 }; // a cramped tab of this size still has room for the board
 const LINKS = [[0, 1], [1, 2], [0, 2]];
 const LOG_LETTERS = 9; // the room for the last indexes of a log
 /** @type {Record<string, string>} */
@@ -177,7 +177,7 @@ function Events({ story, rule }) {
   </section>`;
 }
 
-function ElectionLens() {
+function ElectionTab() {
   const [showsEvents, setShowsEvents] = useState(false);
   if (isBullyShown() && !page.isScript) return html`<${BullySandbox} />`;
   const words = electionTexts();
@@ -191,7 +191,7 @@ function ElectionLens() {
   const since = story ? beginningOf(story) : 0;
   const time = !story || page.isScript || !isCurrent ? "" : won ? words.took(won.time - since) : currentStep() && phase ? words.passed(app.player.at - since) : "";
   const full = Math.ceil(Math.max(RING_SECONDS_MIN, ...all.map(({ timer }) => timer?.seconds ?? 0)));
-  const hasRoom = !isCramped() || (lensSize.width >= LOW_BOARD_REM.width && lensSize.height >= LOW_BOARD_REM.height);
+  const hasRoom = !isCramped() || (tabSize.width >= LOW_BOARD_REM.width && tabSize.height >= LOW_BOARD_REM.height);
   const isBoard = all.length <= ON_BOARD_MAX && !showsEvents && hasRoom;
   const isOneRow = isBoard || (all.length <= (showsEvents ? ON_BOARD_MAX : ROOMY_MAX) && !isPhone());
   return html`<${Phases} names=${words.phases} now=${phase} marks=${phaseMarks(eventsOfElection(story, told), phase)} skipped=${words.skipped} />
@@ -217,6 +217,6 @@ addTab({
   key: "e",
   label: () => electionTexts().tab,
   isOffered: () => page.isLive || page.isScript || servers(app.player.history.newest).some(({ part }) => part),
-  View: ElectionLens,
+  View: ElectionTab,
   steps,
 });

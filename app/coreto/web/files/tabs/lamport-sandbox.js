@@ -1,4 +1,4 @@
-// The sandbox of the Lamport lens: three people, whose messages arrive only when somebody delivers them.
+// The sandbox of the Lamport tab: three people, whose messages arrive only when somebody delivers them.
 
 import { html } from "../base/view.js";
 import { movesOf, undelivered } from "../model/happenings.js";

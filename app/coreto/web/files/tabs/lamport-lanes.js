@@ -1,4 +1,4 @@
-// The diagram of the Lamport lens: a lane for each person, and the past and the future of the selected event.
+// The diagram of the Lamport tab: a lane for each person, and the past and the future of the selected event.
 
 import { hueClass } from "../base/colours.js";
 import { widthOf } from "../base/measure.js";

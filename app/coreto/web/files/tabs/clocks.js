@@ -1,4 +1,4 @@
-// The Clocks lens: a round of Berkeley's algorithm, held step by step.
+// The Clocks tab: a round of Berkeley's algorithm, held step by step.
 
 import { unbroken } from "../base/unbroken.js";
 import { html, useState } from "../base/view.js";
@@ -158,7 +158,7 @@ function WhatIf({ real, isSupposed, toggle }) {
   </div>`;
 }
 
-function ClocksLens() {
+function ClocksTab() {
   const words = clockTexts();
   const [wantsLiar, setWantsLiar] = useState(false);
   const event = shownEvent();
@@ -198,6 +198,6 @@ addTab({
   key: "c",
   label: () => clockTexts().tab,
   isOffered: () => (page.isLive && !page.isScript) || app.player.history.rounds.length > 0,
-  View: ClocksLens,
+  View: ClocksTab,
   steps,
 });

@@ -1,4 +1,4 @@
-// The texts of the lenses for a tapped system.
+// The texts of the tabs for a tapped system.
 
 import { listOf, section } from "./catalogue.js";
 
@@ -138,4 +138,4 @@ const pt = {
   },
 };
 
-export const tapLensTexts = section({ en, pt });
+export const tapTabTexts = section({ en, pt });

@@ -1,8 +1,8 @@
-// The Lamport lens: events with their numbers, each with its sum.
+// The Lamport tab: events with their numbers, each with its sum.
 
 import { html, useSize } from "../base/view.js";
 import { app, change, page } from "../frame/app.js";
-import { isCramped } from "../frame/lens-size.js";
+import { isCramped } from "../frame/tab-size.js";
 import { addTab } from "../frame/registry.js";
 import { NextButton, currentStep } from "../frame/walk.js";
 import { PROGRAMS_LATE_SECONDS, PeopleCounter, ProgramsCounter, latestOf } from "../model/happenings.js";
@@ -62,7 +62,7 @@ function rules() {
 
 const rule = () => rules().find((candidate) => candidate === selection.rule) ?? rules()[0];
 
-/** Whether real events are shown with numbers that this lens has counted itself. */
+/** Whether real events are shown with numbers that this tab has counted itself. */
 const isRecounted = () => source() !== "sandbox" && rule() !== "wire";
 
 /** All events of people or programs that the page knows. @returns {Counted[]} */
@@ -79,7 +79,7 @@ function countedEvents() {
   return counter.follow(history.deliveries, { since, until });
 }
 
-/** The index of the card's own message, while the lens ends with it. */
+/** The index of the card's own message, while the tab ends with it. */
 const heldIndex = () =>
   selection.holdsCard && source() === "people" && pinned()?.isOwn ? pinned()?.stored.at(-1)?.index : undefined;
 
@@ -183,7 +183,7 @@ const hasGaps = (events) =>
       before !== (events.slice(0, index).findLast((earlier) => earlier.who === who)?.value ?? before),
   );
 
-function LamportLens() {
+function LamportTab() {
   const texts = lamportTexts();
   const { ref, height, rem } = useSize();
   laneCapacity = Math.floor((height / rem - AROUND_REM) / LANE_MIN);
@@ -233,4 +233,4 @@ const steps = () =>
         .map((_, index) => ({ time: app.player.at, phase: index + 1 }))
         .slice(-STEPS_MAX);
 
-addTab({ name: "lamport", order: 50, key: "t", label: () => "Lamport", View: LamportLens, steps });
+addTab({ name: "lamport", order: 50, key: "t", label: () => "Lamport", View: LamportTab, steps });

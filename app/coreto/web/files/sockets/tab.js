@@ -1,4 +1,4 @@
-// The Sockets lens, which exists only while a card shows it.
+// The Sockets tab, which exists only while a card shows it.
 
 import { html } from "../base/view.js";
 import { addTab } from "../frame/registry.js";
@@ -34,14 +34,14 @@ function Buttons({ solution }) {
     <button class="wire-undo" disabled=${!sandbox.moves.length} onClick=${() => showMoves(sandbox.moves.slice(0, -1))}>${texts.undo}</button></div>`;
 }
 
-function SocketsLens() {
+function SocketsTab() {
   const { card, isChallenge, isAsking, moves, traced, trace, known, error } = sandbox;
-  const isBytes = card?.lens === "sockets-bytes";
+  const isBytes = card?.tab === "sockets-bytes";
   const picture =
     isBytes && trace?.encoded
       ? html`<${Bytes} encoded=${trace.encoded} isAsking=${isAsking} />`
       : trace && html`<${Sequence} trace=${trace} known=${known} />`;
-  return html`<div class="wire-lens" aria-busy=${moves !== traced}>
+  return html`<div class="wire-tab" aria-busy=${moves !== traced}>
     <h1 class=${isBytes ? "unseen" : "soft wire-title"}>${socketTexts().title}</h1>
     ${isBytes && !isAsking && html`<${OwnMessage} />`}
     ${error && html`<p class="notice bad" role="alert">${error}</p>`}${picture || html`<div class="card wire" />`}
@@ -54,5 +54,5 @@ addTab({
   order: 55,
   label: () => "Sockets",
   isOffered: () => sandbox.card !== null,
-  View: SocketsLens,
+  View: SocketsTab,
 });

@@ -1,4 +1,4 @@
-// The dials of the Clocks lens, above an axis of seconds ahead of the machine's time.
+// The dials of the Clocks tab, above an axis of seconds ahead of the machine's time.
 
 import { ROOF } from "../base/icons.js";
 import { widthOf } from "../base/measure.js";

@@ -1,4 +1,4 @@
-// The sandbox of the Election lens: Bully beside Coreto's election, with the same moves.
+// The sandbox of the Election tab: Bully beside Coreto's election, with the same moves.
 
 import { Roof } from "../base/icons.js";
 import { html } from "../base/view.js";
@@ -12,7 +12,7 @@ import { frameTexts } from "../texts/frame.js";
 
 const MOVES_MAX = 100;
 
-/** The moves so far; null while the lens shows the cluster. @type {string[] | null} */
+/** The moves so far; null while the tab shows the cluster. @type {string[] | null} */
 let moves = null;
 
 export const isBullyShown = () => moves !== null;

@@ -1,4 +1,4 @@
-// The Log lens: a row of entries for each server, and the commit line.
+// The Log tab: a row of entries for each server, and the commit line.
 
 import { hueClass } from "../base/colours.js";
 import { Icon, Roof } from "../base/icons.js";
@@ -7,7 +7,7 @@ import { unbroken } from "../base/unbroken.js";
 import { html, useSize, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { toggleRole } from "../frame/breaking.js";
-import { isCramped } from "../frame/lens-size.js";
+import { isCramped } from "../frame/tab-size.js";
 import { addTab } from "../frame/registry.js";
 import { lookOf, partLook, partOf, unknownSince, wearsRoof } from "../frame/roles.js";
 import { isStale, staleSentence } from "../frame/status.js";
@@ -35,7 +35,7 @@ import { isBot, journeySteps, labelOf, pinned, pinnedEntry } from "./entries.js"
 /** @typedef {import("../model/types.js").Entry} Entry */
 
 /**
- * @typedef {object} Picture What the lens draws.
+ * @typedef {object} Picture What the tab draws.
  * @property {import("../model/types.js").State} state
  * @property {number[]} indexes
  * @property {Entry[]} entries all that are drawn
@@ -275,7 +275,7 @@ function sentencesOf(picture) {
 /** Whether an entry would only distract from those of a card. @param {Entry} entry */
 const isNoise = (entry) => page.isGuided && (isBot(entry) || !entry.user);
 
-function LogLens() {
+function LogTab() {
   const texts = logTexts();
   const { ref, width, rem } = useSize();
   const [end, setEnd] = useState(0); // the last index that is shown; 0 follows the log
@@ -320,6 +320,6 @@ addTab({
   key: "d",
   label: () => "Log",
   isOffered: () => page.isLive || page.isScript || servers(app.player.history.newest).some(({ log }) => log),
-  View: LogLens,
+  View: LogTab,
   steps: journeySteps,
 });
