@@ -3,10 +3,12 @@
 import base64
 import io
 import pickle
+from pathlib import Path
 
 import pytest
 
 from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.source_map import HelperLine
 from coreto.exercises.trace import Failure, StepKind
 from coreto.exercises.workers.replies import REPLY_MARK, Crashed, Stopped, read_reply, write_reply
 
@@ -20,6 +22,12 @@ def sent(reply):
 def test_records_of_the_simulator_arrive_unchanged():
     reply = [Stopped(Failure("memory", "too much", line=3)), EXERCISES, StepKind.CRASH]
     assert sent(reply) == reply
+
+
+def test_failure_in_a_helper_module_arrives_with_its_file():
+    line = HelperLine(2)
+    line.path = Path("lab/util.py")
+    assert sent(Stopped(Failure("exception", "division by zero", line=line))).failure.line.path == line.path
 
 
 def test_reply_that_would_call_a_function_is_refused(tmp_path):

@@ -10,16 +10,17 @@ import base64
 import io
 import pickle
 from enum import EnumType
+from pathlib import Path
 from typing import IO, NamedTuple
 
 from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.source_map import HelperLine
 from coreto.exercises.trace import Failure
 
 REPLY_MARK = b"reply "
 _PURE_MODULES = tuple(
     f"coreto.exercises.{name}" for name in ("trace", "catalogue", "shrinking", "planning.", "judges.")
 )
-_PLAIN_VALUES = ("range", "complex", "set", "frozenset")
 
 
 class Refused(NamedTuple):
@@ -45,16 +46,18 @@ class Crashed(NamedTuple):
     stack: str
 
 
+_PLAIN_CLASSES = {
+    (kind.__module__, kind.__name__)
+    for kind in (range, complex, set, frozenset, HelperLine, type(Path()), Refused, Stopped, Crashed)
+}
+"""What a reply may contain from other modules than the pure ones. A `HelperLine` has the path of its file."""
+
+
 class _ReplyUnpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> object:
         if (module, name) == ("builtins", "getattr"):  # early releases of Python 3.11 pickle an enum member with it
             return _enum_member
-        if module == "builtins":
-            is_allowed = name in _PLAIN_VALUES
-        elif module == __name__:
-            is_allowed = name in (Refused.__name__, Stopped.__name__, Crashed.__name__)
-        else:
-            is_allowed = module.startswith(_PURE_MODULES) and "." not in name
+        is_allowed = (module, name) in _PLAIN_CLASSES or (module.startswith(_PURE_MODULES) and "." not in name)
         # A module's attributes include whatever it has imported, so the object must also be defined there.
         if is_allowed and getattr(found := super().find_class(module, name), "__module__", None) == module:
             return found
