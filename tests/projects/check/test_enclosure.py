@@ -10,7 +10,7 @@ import pytest
 from coreto.cli import main
 from coreto.launcher.program.unpacked import system_environment
 from coreto.net import sandbox
-from coreto.net.sandbox_contents import needed_paths
+from coreto.net.sandbox_contents import listed_variables, needed_paths
 from coreto.projects.check.programs.check_file import SubmissionError, read_check_file
 from coreto.projects.check.programs.copies import copy_folder
 from coreto.projects.check.programs.network import dns_answer
@@ -61,6 +61,14 @@ def test_base_python_of_a_virtual_environment_is_visible_in_the_sandbox(tmp_path
     (tmp_path / "conda").mkdir()
     monkeypatch.setattr(sys, "base_prefix", str(tmp_path / "conda"))
     assert tmp_path / "conda" in needed_paths([], [tmp_path])
+
+
+def test_go_modules_in_the_home_folder_and_their_settings_are_visible_in_the_sandbox(tmp_path, monkeypatch):
+    (tmp_path / "go/pkg/mod").mkdir(parents=True)
+    monkeypatch.setattr(Path, "home", lambda: tmp_path)
+    assert tmp_path / "go/pkg/mod" in needed_paths([], [])
+    settings_of_the_starter = {"GO111MODULE": "off", "GOPATH": "/usr/share/gocode"}
+    assert settings_of_the_starter.items() <= listed_variables(settings_of_the_starter).items()
 
 
 def test_libraries_above_a_node_script_are_visible_in_the_sandbox(tmp_path):
