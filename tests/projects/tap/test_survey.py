@@ -4,6 +4,7 @@ import os
 import struct
 import threading
 from collections import Counter
+from itertools import permutations
 
 import msgpack
 import pytest
@@ -219,3 +220,17 @@ def test_port_whose_owner_rests_on_a_single_vote_stays_unknown(is_by_elimination
         port.ballots = port.votes[s2] = 1
     programs = join_sockets({host: socket for socket, host in hosts.items()}, "servers")
     assert programs[port.id] not in [programs[server.id] for server in (s1, s2, s3)]
+
+
+def test_socket_is_not_joined_with_a_differently_named_peer_whose_clock_it_continues():
+    ports = {name: Host(name, HERE) for name in ("s1", "s2", "s3")}
+    sockets = {
+        (sender, receiver): ObservedSocket(
+            SocketId(HERE, 40000, number), HERE, "DEALER", ports[receiver], sent=9, field_values={"name": sender}
+        )
+        for number, (sender, receiver) in enumerate(permutations(ports, 2))
+    }
+    answer, request = sockets["s2", "s3"], sockets["s3", "s2"]
+    answer.ballots = answer.votes[request] = 9
+    programs = join_sockets({Host("DEALER", HERE): socket for socket in sockets.values()}, "servers")
+    assert [programs[socket.id].name for socket in sockets.values()] == [sender for sender, _receiver in sockets]

@@ -90,6 +90,9 @@ class _SocketJoiner:
         self._broker_frontends: set[ObservedSocket] = set()
         """The ROUTER sockets to which clients send their requests."""
         self._joined_by_one_vote: set[ObservedSocket] = set()
+        self._sure_names: dict[ObservedSocket, dict[str, str]] = defaultdict(dict)
+        """Each socket's names, by the field's key, if both the key and the values say that the field names the
+        sender (see `_find_names`)."""
 
     def programs(self) -> dict[SocketId, Program]:
         self._join_relays()
@@ -165,15 +168,17 @@ class _SocketJoiner:
             ]
             for key in sorted({key for socket in senders for key in socket.field_values}):
                 values = [socket.field_values[key] for socket in concurrent if key in socket.field_values]
-                is_telling = len(set(values)) == len(values) > 1 and all(
-                    value and not value.isdigit() for value in values
-                )
-                if not (is_own_name(key) or (is_telling and purpose.socket_type != "PUB")):
+                are_distinct = len(set(values)) == len(values) > 1
+                are_words = all(value and not value.isdigit() for value in values)
+                is_telling = are_distinct and are_words and purpose.socket_type != "PUB"
+                if not (is_own_name(key) or is_telling):
                     continue
                 for socket in senders:
                     if value := socket.field_values.get(key):
                         names[socket].append(value)
                         self._groups[socket].names[purpose, key] = value
+                        if is_own_name(key) and is_telling:
+                            self._sure_names[socket][key] = value
         return names
 
     def _join_by_votes(self, votes_min: int) -> None:
@@ -379,7 +384,13 @@ class _SocketJoiner:
 
         A client's values continue those of the server that answered it, so its votes mislead: its socket to the broker
         may be joined only with a SUB socket. The reference's socket is joined with none.
+
+        A server's values also continue those of the peer that has just written to it. So sockets that surely have
+        different names are never joined, however many votes they have.
         """
+        other_names = self._sure_names[other]
+        if any(other_names.get(key, name) != name for key, name in self._sure_names[socket].items()):
+            return False
         for first, second in ((socket, other), (other, socket)):
             if self._is_reference(first) or (self._is_broker_client(first) and second.kind != "SUB"):
                 return False
