@@ -1,7 +1,7 @@
 """The exit statuses of all commands (architecture.md §9). `client.errors` adds three more: 4 if the cluster cannot be
 reached, 5 for a timeout, and 6 for a protocol error."""
 
-from collections.abc import Mapping
+import argparse
 
 from coreto.texts import ExplainedError, _
 
@@ -25,8 +25,9 @@ class CommandError(ExplainedError):
         self.status = status
 
 
-def refuse_flags(situation: str, values_by_flag: Mapping[str, object]) -> None:
-    """Raise a usage error if one of these flags was given, because it would have no effect in this situation."""
-    for flag, value in values_by_flag.items():
-        if value:
+def refuse_flags(options: argparse.Namespace, situation: str, *flags: str) -> None:
+    """Raise a usage error if one of these flags was typed, because it would have no effect in this situation. The same
+    setting in `coreto.toml` or in the environment is no error, because it is there for other commands and inputs."""
+    for flag in flags:
+        if flag in options.typed_flags:
             raise CommandError(_("{flag} cannot be used with {situation}.", flag=flag, situation=situation), USAGE)

@@ -199,3 +199,11 @@ def test_flag_that_would_have_no_effect_is_refused_by_name(run, command, flags):
     status, out, err = run(*command.split(), KILL, *flags.split())
     assert status == 2
     assert flags.split()[0] in out + err
+
+
+@pytest.mark.parametrize("command", ["export page", "diagram --svg -", "plot"])
+def test_setting_that_has_no_effect_on_this_input_is_ignored(run, command, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "coreto.toml").write_text('json = true\nproject = "."\ntitle = "Mine"\n[export]\nchannel = "geral"\n')
+    monkeypatch.setenv("CORETO_CONFIG", "coreto.toml")
+    assert run(*command.split(), PLOT)[0] == 0

@@ -38,7 +38,7 @@ GARBAGE_OBJECTS = 50_000
 """The garbage collector's threshold while a capture is read. Messages make few reference cycles, so collecting as often
 as usual only costs time."""
 COMPOSE_ENDINGS = (".yml", ".yaml")
-PROJECT_FLAGS = ("file", "profile", "publish", "seconds", "time-limit", "memory", "plain")
+PROJECT_FLAGS = ("--file", "--profile", "--publish", "--seconds", "--time-limit", "--memory", "--plain")
 
 
 def run_tap(options: argparse.Namespace) -> int:
@@ -46,20 +46,20 @@ def run_tap(options: argparse.Namespace) -> int:
         if options.more:
             raise CommandError(_("Give one project, or the files of one capture."), USAGE)
         if not Path(options.place).is_dir():
-            refuse_flags(_("a compose file"), {"--file": options.file})
+            refuse_flags(options, _("a compose file"), "--file")
         if options.seconds:
-            refuse_flags("--seconds", {"--time-limit": options.time_limit})
+            refuse_flags(options, "--seconds", "--time-limit")
         from coreto.cli.projects import tap_project
 
         return tap_project.run(options)
-    refuse_flags(_("a capture"), {f"--{name}": getattr(options, name.replace("-", "_")) for name in PROJECT_FLAGS})
+    refuse_flags(options, _("a capture"), *PROJECT_FLAGS)
     if options.place == "-":
         if options.more:
             raise CommandError(_("Give one project, or the files of one capture."), USAGE)
         from coreto.cli.projects import tap_stream
 
         return tap_stream.run(options, *_read_settings(Path(), options))
-    refuse_flags(_("a capture"), {"--no-page": options.no_page})
+    refuse_flags(options, _("a capture"), "--no-page")
     paths = [Path(file) for file in (options.place, *options.more)]
     with journal_to(options.journal, "tap") as sink:
         tap = read_captures(paths, options, sink if options.journal else None)

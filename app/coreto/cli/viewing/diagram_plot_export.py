@@ -59,7 +59,7 @@ from coreto.views.picture.svg import write_svg
 from coreto.views.picture.text import write_text
 from coreto.web.hosting.journal_page import page_parts, warn_if_truncated
 
-PAGE_REFUSES = ("around", "last", "lanes", "kinds", "entry", "channel")
+PAGE_REFUSES = ("--from", "--around", "--last", "--lanes", "--kinds", "--entry", "--channel")
 
 
 def run_pictures(options: argparse.Namespace) -> int:
@@ -93,16 +93,15 @@ def run_pictures(options: argparse.Namespace) -> int:
 
 def _refuse_flags_without_effect(options: argparse.Namespace) -> None:
     if not any(is_capture(Path(file)) for file in options.files):
-        refuse_flags(_("a journal"), {"--project": options.project, "--proto": options.proto})
+        refuse_flags(options, _("a journal"), "--project", "--proto")
     if options.since and options.until:
-        refuse_flags(_("both --from and --to"), {"--around": options.around})
+        refuse_flags(options, _("both --from and --to"), "--around")
     if options.command == "export":
         if options.format == "page":  # each picture of a replay is computed from all events before it
-            filters = {f"--{name}": getattr(options, name) for name in PAGE_REFUSES}
-            refuse_flags("`export page`", {"--from": options.since, **filters})
+            refuse_flags(options, "`export page`", *PAGE_REFUSES)
     elif options.svg:
-        refuse_flags("--svg", {"--json": options.json})
-    elif options.command == "plot" and options.title:
+        refuse_flags(options, "--svg", "--json")
+    elif options.command == "plot" and "--title" in options.typed_flags:
         raise CommandError(_("Only a picture has a title: add --svg FILE, or remove --title."), USAGE)
 
 
