@@ -125,6 +125,15 @@ def test_command_beyond_the_assignment_is_refused_in_one_line(prompt, line):
         execute(session, line)
 
 
+def test_history_before_the_login_asks_for_a_login(prompt):
+    session, system = prompt(PARTS["small server"])
+    with pytest.raises(ClientError, match=r"^Log in first"):
+        execute(session, "/history geral")
+    assert not any(b"history" in raw for raw in system.raw_requests)
+    execute(session, "/login ana")
+    assert execute(session, "/history geral").text == "Nobody has written in geral yet."
+
+
 def shown_until(session, system, text):
     """Publish bia's message until it arrives. Return all that was shown before."""
     shown = []

@@ -38,8 +38,8 @@ class ArgumentError(RefusedError, ValueError):
 class UnsupportedError(RefusedError):
     """Raised instead of sending a request that a student's server need not know, and may crash on."""
 
-    def __init__(self) -> None:
-        sentence = _("This server can't do that: it is not part of the assignment.")
+    def __init__(self, sentence: str = "") -> None:
+        sentence = sentence or _("This server can't do that: it is not part of the assignment.")
         super().__init__(sentence, "bad_request", "unknown_service")
 
 
