@@ -23,6 +23,11 @@ class LastWords(msgspec.Struct, frozen=True):
     step: str
     lines: tuple[str, ...]
 
+    @property
+    def heading(self) -> str:
+        """`program` is `client` or `reference` in every language, or the translated name of a server's copy."""
+        return _("Last output from {program}", program=_(self.program))
+
 
 def last_words(report: CheckReport) -> list[LastWords]:
     """Return the runs that ended with different errors, or else the first run that printed anything.

@@ -244,7 +244,7 @@ def _report(report: Report, write_card: Card) -> Iterator[str]:
     else:
         yield tag("p", format_notice(report))
         for words in last_words(report):
-            yield tag("h2", _("Last output from {program}", program=words.program))
+            yield tag("h2", words.heading)
             yield f'<div class="stop">{tag("b", words.error)}{tag("p", words.step)}{block(words.lines)}</div>'
     for heading, results in _SECTIONS:
         if cards := [

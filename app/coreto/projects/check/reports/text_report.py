@@ -238,7 +238,7 @@ def _system_lines(report: SystemReport) -> Iterator[str]:
 
 def _program_lines(report: CheckReport) -> Iterator[str]:
     for words in last_words(report):
-        yield _("Last output from {program}", program=words.program)
+        yield words.heading
         yield from (f"{INDENT}{sentence}" for sentence in (words.error, words.step) if sentence)
         yield from (f"{INDENT}│ {line}" for line in words.lines)
         yield ""
