@@ -26,6 +26,7 @@ from coreto.projects.check.program_record import ProgramRecord, body_of
 from coreto.projects.check.programs.berkeley_step import BerkeleyStep
 from coreto.projects.check.programs.program import is_environment_error, last_error
 from coreto.projects.check.programs.recorder import CheckRecorder, StuckError
+from coreto.projects.check.programs.relayed_election_step import RelayedElectionStep
 from coreto.projects.check.programs.report import CheckJob
 from coreto.projects.check.programs.server_group_steps import GroupSteps, ServerGroup, file_sizes, is_on_disk
 from coreto.projects.check.programs.steps import CheckStep
@@ -68,9 +69,11 @@ class ServerSteps:
         yield CheckStep(lambda: self._first.send_invalid_requests("publish"), {"S1"})
         # This comes late, because the server may keep the channel `servers` and the huge clock value.
         yield CheckStep(self._send_harmful_requests, {"S13"}, tries=1)
-        # This comes last, because it leaves the coordinator dead, and the other copies with a wrong time.
+        # This comes after all other requests, because it leaves the coordinator dead, and the other copies with a
+        # wrong time.
         berkeley = BerkeleyStep(self._group, self._recorder, self._job.edition.numbers.sync_messages or 10)
         yield CheckStep(berkeley.run, {"S8"}, tries=1)
+        yield CheckStep(RelayedElectionStep(self._group, self._recorder).run, {"S9"}, tries=1)
 
     def _begin(self) -> None:
         """Start the copies and send the requests that later steps depend on."""

@@ -92,6 +92,8 @@ class StandInReference(Worker):
         """Each server's entry, in rank order. Safe to read from other threads: it is replaced, never mutated."""
         self.dead: set[str] = set()
         """The names of the killed servers, which `list` leaves out."""
+        self.as_listed: Callable[[dict[str, Any]], dict[str, Any]] = lambda row: row
+        """Returns what `list` says about a server, given its entry."""
         self._killed_at: dict[str, float] = {}
         self.ports = {int(bind.rpartition(":")[2]) for bind in binds}
         self._binds = binds
@@ -123,7 +125,7 @@ class StandInReference(Worker):
         """Return the data of the reply. Any service but `list`, `rank` and `heartbeat` gets `OK` and the time."""
         name = server_name(data)
         if service == "list":
-            return {"list": [row for name, row in self.rows.items() if name not in self.dead]}
+            return {"list": [self.as_listed(row) for name, row in self.rows.items() if name not in self.dead]}
         if service in ("rank", "heartbeat") and name and (name in self.rows or len(self.rows) < SERVERS_MAX):
             old_row = self.rows.get(name, {"rank": len(self.rows) + 1})
             reported_fields = {
@@ -199,9 +201,13 @@ class PacketSniffer:
             self._ranks.append(packet)
         if len(self._times) < PACKETS_MAX and _is_about_time(packet.payload) and not self._is_with_reference(packet):
             self._times.append(packet)
-        is_about_election = _ELECTION.search(_NUMBER.sub(b"\0", packet.payload))
-        if is_about_election and len(self._elections) < PACKETS_MAX and not self._is_with_reference(packet):
-            self._elections.append(packet.payload)
+        if not self._is_with_reference(packet):
+            self.on_peer_data(packet.payload)
+
+    def on_peer_data(self, payload: bytes) -> None:
+        """Look for an election in bytes that a copy may have sent to another."""
+        if len(self._elections) < PACKETS_MAX and _ELECTION.search(_NUMBER.sub(b"\0", payload)):
+            self._elections.append(payload)
 
     def forget_time_messages(self) -> None:
         self._times = []
@@ -250,10 +256,15 @@ class PortForwarder:
     Each copy of a server is forwarded to a different port, so the checker can tell the copies apart.
     """
 
-    def __init__(self, host: str, port: int, target: Callable[[str], int]) -> None:
-        """`target` returns the port for a connection from an IP address. Raise `OSError` if `port` is in use."""
+    def __init__(
+        self, host: str, port: int, target: Callable[[str], int], on_data: Callable[[bytes], None] = lambda _data: None
+    ) -> None:
+        """`target` returns the port for a connection from an IP address, and `on_data` sees what is forwarded. Raise
+        `OSError` if `port` is in use."""
         self._target = target
+        self._on_data = on_data
         self._listener = listening_socket(host, port)
+        self.port: int = self._listener.getsockname()[1]
         threading.Thread(target=self._accept, name="coreto-forwarder", daemon=True).start()
 
     def close(self) -> None:
@@ -266,18 +277,19 @@ class PortForwarder:
                 incoming, (source, _port) = self._listener.accept()
                 try:
                     outgoing = socket.create_connection((LOOPBACK, self._target(source)))
-                except OSError:
+                except (OSError, OverflowError):  # a server may report any number as its port
                     incoming.close()
                     continue
                 for reader, writer in ((incoming, outgoing), (outgoing, incoming)):
                     reader.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                    threading.Thread(target=_pump, args=(reader, writer), daemon=True).start()
+                    threading.Thread(target=_pump, args=(reader, writer, self._on_data), daemon=True).start()
 
 
-def _pump(source: socket.socket, sink: socket.socket) -> None:
+def _pump(source: socket.socket, sink: socket.socket, on_data: Callable[[bytes], None]) -> None:
     with source:
         with contextlib.suppress(OSError):
             while data := source.recv(65536):
+                on_data(data)
                 sink.sendall(data)
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)  # the other thread still reads from it

@@ -210,7 +210,7 @@ def _elects(record: ProgramRecord) -> Iterator[Violation]:
         yield _several_coordinators(names, action.evidence[-2:], result)
     elif action.details["followed"] == "no":
         raise NotSeenError(_("{name} was announced, but no other server asked it for the time.", name=names[0]))
-    elif not action.details["called"]:
+    elif not action.details["called"] and not record.actions("election called"):
         raise NotSeenError(
             _("{name} was announced, but the checker saw no 'election' request between the servers.", name=names[-1])
         )
