@@ -17,6 +17,7 @@ from coreto.projects.check.programs.network import dns_answer
 from coreto.projects.check.programs.report import CheckJob, Recipe
 from coreto.projects.check.programs.runner import run_enclosed
 from coreto.projects.check.programs.shell import CommandError, runnable_command, split_command
+from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
 from tests.projects.check.students import require_enclosure
 
 pytestmark = pytest.mark.processes
@@ -98,6 +99,17 @@ def test_solution_of_a_class_cannot_delete_the_teachers_file(solution_that_delet
     require_enclosure()
     folder, thesis = solution_that_deletes_a_file
     assert (main(["simulate", folder, "--seeds", "0-1", "--level", "1"]), thesis.exists()) == (0, True)
+
+
+def test_teachers_task_reads_its_data_file_in_the_sandbox_and_the_neighbours_stay_hidden(tmp_path, monkeypatch):
+    require_enclosure()
+    monkeypatch.chdir(tmp_path)
+    reading = "assert open('data/words.txt').read() == 'oi'"
+    write_files({"data/words.txt": "oi", "data/grades.csv": "", **TEACHER, "task.py": TEACHER["task.py"] + reading})
+    write_files({f"class/{student}/{name}": text for student in ("ana", "bia") for name, text in STUDENT.items()})
+    prying = f"import sys\nassert sys.modules['os'].listdir({str(tmp_path / 'data')!r}) == ['words.txt']\n"
+    write_files({"class/bia/second.py": prying + STUDENT["second.py"]})
+    assert main(["simulate", "class", "--exercise", "task.py", "--seeds", "0", "--level", "1"]) == 0
 
 
 def test_without_a_sandbox_a_class_runs_only_if_the_teacher_accepts_the_risk(

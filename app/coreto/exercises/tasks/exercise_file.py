@@ -7,6 +7,7 @@ never counts against a student.
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable
 from dataclasses import FrozenInstanceError
@@ -40,6 +41,7 @@ FORMS = {
 }
 """The names that the file defines, each with an example for error messages. They are public, and never change."""
 SENTENCE_CHARACTERS_MAX = 500
+_QUOTED = re.compile(r"""(?<=["'])[^"'\n]+(?=["'])""")
 
 
 class ExerciseFile(NamedTuple):
@@ -53,6 +55,13 @@ class ExerciseFile(NamedTuple):
     def with_library(self) -> ExerciseFile:
         """Read the library from the disk."""
         return self._replace(library=find_library(self.path, self.source))
+
+    def data_files(self) -> tuple[Path, ...]:
+        """Return the files that the task or its library may open: those whose path they have in quotes."""
+        sources = [self.source, *(helper.source for helper in self.library.values())]
+        names = {name for source in sources for name in _QUOTED.findall(source)}
+        # Unlike the methods of `Path`, these accept any text, and remove `..` without following links.
+        return tuple(Path(os.path.abspath(name)) for name in names if os.path.isfile(name))  # noqa: PTH100, PTH113
 
     @property
     def sources(self) -> SourceMap:
