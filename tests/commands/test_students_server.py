@@ -125,6 +125,14 @@ def test_command_beyond_the_assignment_is_refused_in_one_line(prompt, line):
         execute(session, line)
 
 
+def test_why_last_does_not_deny_a_sent_message(prompt):
+    session, _system = prompt(PARTS["small server"])
+    for line in ("/login ana", "/join geral", "oi"):
+        execute(session, line)
+    with pytest.raises(ClientError, match="This server can't do that"):
+        execute(session, "/why last")
+
+
 def test_history_before_the_login_asks_for_a_login(prompt):
     session, system = prompt(PARTS["small server"])
     with pytest.raises(ClientError, match=r"^Log in first"):

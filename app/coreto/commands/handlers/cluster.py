@@ -513,8 +513,10 @@ def index_of(session: ChatSession, text: str = "") -> int:
     if not text:
         if session.unconfirmed_text:
             return _index_of_late_message(session)
-        if session.last_sent is None or not session.last_sent.index:
+        if session.last_sent is None:
             raise ChatError(_("You have not sent anything from this prompt yet."))
+        if not session.last_sent.index:  # a student's server has no log
+            raise UnsupportedError
         return session.last_sent.index
     search_text = comparable(text)
     indexes = [
