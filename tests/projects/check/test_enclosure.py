@@ -72,6 +72,14 @@ def test_go_modules_in_the_home_folder_and_their_settings_are_visible_in_the_san
     assert settings_of_the_starter.items() <= listed_variables(settings_of_the_starter).items()
 
 
+def test_folder_of_commands_shows_its_parent_only_if_that_is_an_installation(tmp_path):
+    for name in (".cargo/bin", "node/bin", "node/lib"):
+        (tmp_path / name).mkdir(parents=True)
+    paths = needed_paths([f"{tmp_path}/.cargo/bin:{tmp_path}/node/bin"], [tmp_path])
+    shown = {str(path.relative_to(tmp_path)) for path in paths if path.is_relative_to(tmp_path)}
+    assert shown == {".cargo/bin", "node", "node/bin"}
+
+
 def test_libraries_above_a_node_script_are_visible_in_the_sandbox(tmp_path):
     for name in ("project/src", "libraries", "private"):
         (tmp_path / name).mkdir(parents=True)
