@@ -15,6 +15,7 @@ from coreto.client.client import Client
 from coreto.client.errors import ClientError
 from coreto.commands.chat.saved_users import FileMemory
 from coreto.commands.errors import FAILURES
+from coreto.commands.handlers.cluster import index_of
 from coreto.commands.interpreter.command_definition import COMMANDS
 from coreto.commands.interpreter.execute import execute, unsent_warnings
 from coreto.commands.session import ChatSession, Mode
@@ -130,7 +131,7 @@ def test_why_last_does_not_deny_a_sent_message(prompt):
     for line in ("/login ana", "/join geral", "oi"):
         execute(session, line)
     with pytest.raises(ClientError, match="This server can't do that"):
-        execute(session, "/why last")
+        index_of(session)
 
 
 def test_history_before_the_login_asks_for_a_login(prompt):
