@@ -163,7 +163,7 @@ def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> 
 
 def _entry_text(entry: Decision | RowCorrection) -> str:
     lines = ["", "[[decision]]" if isinstance(entry, Decision) else "[[correction]]"]
-    for key, value in msgspec.structs.asdict(entry).items():
+    for key, value in msgspec.to_builtins(entry).items():
         if key in ("row", "meaning") and value is not None:
             lines.append(f"{key} = {toml_quoted(value)}")
         elif value or key == "group":
