@@ -45,6 +45,7 @@ from coreto.commands.interpreter.execution_lanes import Lanes
 from coreto.commands.interpreter.input_gate import Batch, InputGate
 from coreto.commands.interpreter.parse import is_command
 from coreto.commands.names.dialogue import without_codes
+from coreto.commands.names.protection import has_students_code
 from coreto.commands.session import ChatSession
 from coreto.launcher.program import stop_request
 from coreto.net.crash_log import explain
@@ -307,6 +308,8 @@ class TerminalPrompt:
             self._write_sentences("error", *unsent_warnings(line, outcome))
             self._write(paint_error(outcome, self._columns()))
             return
+        if isinstance(outcome, Leave) and has_students_code(self._session):
+            self._clear_private_text(erases_screen=True)  # the next student must not see the direct messages
         self._write(self._lines_of(for_person(outcome)))
         if isinstance(outcome, Leave):
             self.leave_result = outcome

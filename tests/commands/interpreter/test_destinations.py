@@ -183,3 +183,9 @@ def test_text_follows_a_channel_that_was_renamed_unnoticed(ana, chat):
 def test_command_word_that_is_typed_twice_in_line_mode_is_sent(ana, chat):
     ana.mode = Mode.LINE_MODE
     assert [outcome_of(ana, chat, "ajuda") for _time in range(2)] == ["Q", "P"]
+
+
+@pytest.mark.parametrize("name", ["nobody", "biaa"])
+def test_text_after_a_direct_message_to_an_unknown_name_is_held(ana, chat, name):
+    enter(ana, f"/message {name} minha nota")
+    assert "was not sent" in execute(ana, "foi 3").text

@@ -23,6 +23,7 @@ from coreto.output.render import render
 from coreto.wire.name_codes import code_in, new_code
 from tests.commands.fake_screen import Person, Screen, wait_for
 from tests.support.running import plan, running
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
@@ -99,6 +100,17 @@ def test_name_code_logs_in_on_a_second_machine_and_leaves_no_trace_after_logout(
     files = [file.read_text("utf-8") for file in (tmp_path / "home10.0.0.2").rglob("*") if file.is_file()]
     traces = [shared.screen.text(), ana.screen.text(), (tmp_path / "home10.0.0.1/history").read_text("utf-8"), *files]
     assert not [trace for trace in traces if code[:9] in trace.lower()]
+
+
+def test_quitting_clears_a_students_private_messages_from_the_screen(prof, terminal):
+    ana = terminal("ana", "10.0.0.1")
+    ana.sees(QUESTION)
+    answer(ana, "", "The name ana is protected")
+    answer(prof, "/join @ana", "Messages to ana are private.")
+    prof.types("nota 9\r")
+    ana.sees("nota 9")
+    ana.types("/quit\r")
+    wait_until(lambda: "nota 9" not in ana.screen.text(), "the screen is cleared")
 
 
 def test_teacher_can_mute_an_author_issue_a_name_code_and_unprotect_a_name(prof, terminal):

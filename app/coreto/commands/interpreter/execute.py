@@ -22,6 +22,7 @@ from coreto.commands.cluster.absent_voters import absent_voter_text
 from coreto.commands.cluster.coordinator_name import resolve_arguments
 from coreto.commands.cluster.state import no_server_text
 from coreto.commands.errors import FAILURES, ChatError, UsageError
+from coreto.commands.interpreter.command_definition import BY_NAME
 from coreto.commands.interpreter.destination_doubt import destination_question
 from coreto.commands.interpreter.name_question import ask_which, readings_of, unquoted_name_error
 from coreto.commands.interpreter.name_suggestions import nearest
@@ -59,7 +60,7 @@ def execute(session: ChatSession, line: str) -> Result:
         if isinstance(error, ClientError) and error.code in OUTAGES and session.chat.may_need_json:
             advice = _("If your server reads only JSON, restart it and run this chat with --encoding json.")
             error.args = (usable_advice(f"{error} {advice}", str(error)),)
-        if command_of(line) is None and session.is_at_terminal:
+        if session.is_at_terminal and (command_of(line) is None or _has_missed_recipient(line, error)):
             session.is_destination_in_doubt = True
         elif (place := session.open_conversation) and _has_failed_to_open(session, line, error):
             session.close_conversation()
@@ -67,6 +68,12 @@ def execute(session: ChatSession, line: str) -> Result:
                 advice = _("No chat is open now. To go back, type /join {place}.", place=place)
                 error.args = (f"{error}\n{advice}",)  # its type and its codes decide how it is reported
         raise
+
+
+def _has_missed_recipient(line: str, error: Exception) -> bool:
+    """After a direct message to a mistyped name, the next line may continue it, or answer "Did you mean …?"."""
+    is_message = command_of(line) is BY_NAME["message"] and not tries_to_open(line)
+    return is_message and isinstance(error, ClientError) and error.rule == "user_unknown"
 
 
 def _has_failed_to_open(session: ChatSession, line: str, error: Exception) -> bool:

@@ -353,10 +353,15 @@ def _renew_code(session: ChatSession, user: str) -> Done:
     return _show_code(session, user, code)
 
 
+def has_students_code(session: ChatSession) -> bool:
+    """Whether a student is logged in under a protected name."""
+    return _is_student(session) and bool(session.user and session.chat.codes.of(session.user))
+
+
 def would_leave_code(session: ChatSession, next_user: str) -> bool:
     """Whether another login would leave a student's code on this machine. The teacher's machine needs no codes, and a
     script keeps its own."""
-    return _is_student(session) and session.user not in ("", next_user) and bool(session.chat.codes.of(session.user))
+    return has_students_code(session) and session.user != next_user
 
 
 def log_out_before_switch(session: ChatSession, next_user: str) -> None:
