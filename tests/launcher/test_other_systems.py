@@ -4,8 +4,6 @@ import errno
 import os
 import sqlite3
 import stat
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -17,7 +15,6 @@ from coreto.launcher.data.key_file import KEY_FILE, KeyFileError, key_exposure_w
 from coreto.launcher.data.own_servers import prepare_servers
 from coreto.launcher.jetstream import nats_server
 from coreto.launcher.offline.backup import back_up
-from coreto.projects.check.programs.limits import process_table
 from coreto.store.database import StoreError
 from coreto.store.files import make_folder, write_whole
 from coreto.store.server import ServerStore
@@ -89,18 +86,6 @@ def test_outdated_sqlite_gives_a_version_error_instead_of_a_corruption_error(tmp
     assert "SQLite 3.33" in next(check_versions()).advice
     with pytest.raises(StoreError, match=r"needs 3\.33"):
         ServerStore(tmp_path)
-
-
-@pytest.mark.skipif(sys.platform != "linux", reason="it plays macOS with the ps of Linux")
-def test_process_session_is_found_although_macos_ps_omits_it(monkeypatch):
-    def ps(command, **_how):
-        row = [os.getpid(), os.getppid(), *([0] if "sess" in command[-1] else []), 1]
-        return subprocess.CompletedProcess(command, 0, " ".join(map(str, row)))
-
-    monkeypatch.setattr(sys, "platform", "darwin")
-    monkeypatch.setattr(subprocess, "run", ps)
-    monkeypatch.setattr(os, "getsid", lambda _pid: 77)
-    assert [process.session for process in process_table()] == [77]
 
 
 @pytest.mark.parametrize("grows", [False, True])

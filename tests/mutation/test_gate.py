@@ -105,8 +105,9 @@ def test_route_handler_errors_are_logged_only_if_unexpected():
     reported, error = [], KeyError()
     assert guarded(request(Host=PLACE), StatusError(404), reported).status == 404
     assert guarded(request(Host=PLACE), error, reported).status == 500
-    with pytest.raises(web.HTTPNotFound) as caught:
-        guarded(request(Host=PLACE), web.HTTPNotFound(), reported)
+    assert guarded(request(Host=PLACE), web.HTTPNotFound(), reported).status == 404
+    with pytest.raises(web.HTTPBadRequest) as caught:
+        guarded(request(Host=PLACE), web.HTTPBadRequest(), reported)
     assert HEADERS.items() <= dict(caught.value.headers).items()
     assert reported == [error]
 

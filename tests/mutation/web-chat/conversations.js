@@ -49,11 +49,12 @@ await test("reading clears a count, and the position waits for the servers", () 
   );
 });
 
-await test("a list from before the reading is counted again", () => {
+await test("a list from before the reading does not replace our count", () => {
   const chats = new Conversations();
   chats.take(10, [listed("a", 5, 2), listed("b", 5, 2)], []);
   chats.read("a", 9);
   const recent = [message("a", 9), message("a", 11, true), message("b", 12), message("a", 13), message("a", 14)];
+  recent.forEach((one) => chats.count(one));
   chats.take(13, [listed("a", 5, 99, { partial: true }), listed("b", 5, 7)], recent);
   same([counts(chats), chats.all.get("a").read, chats.unreadLabel()], [["a 3 1", "b 7 0"], 9, "10"]);
 });

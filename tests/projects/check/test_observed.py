@@ -11,10 +11,10 @@ from coreto.projects.check.programs.report import ALL_RULES, RULES
 from coreto.projects.check.programs.server_group_steps import stored_count
 from coreto.projects.check.rules.judging import judge
 from coreto.projects.check.rules.system.catalogue import SYSTEM_RULES
-from tests.projects.check import broken_clients, test_client_rules, test_server_rules
+from tests.projects.check import broken_clients, broken_servers, fragile_clients
+from tests.projects.check.broken_servers import REFERENCE, SERVER, with_announcements, with_further_act
 from tests.projects.check.recordings import act, asked, each, judged, mapped, with_act
 from tests.projects.check.specimens import KINDS
-from tests.projects.check.test_server_rules import REFERENCE, SERVER, with_announcements, with_further_act
 
 CLIENT = broken_clients.GOOD
 
@@ -42,11 +42,11 @@ def client_without_channels():
 
 
 OPPOSITES = {
-    **test_client_rules.FRAGILE,
-    **test_server_rules.FRAGILE,
+    **fragile_clients.FRAGILE,
+    **broken_servers.FRAGILE,
     **broken_clients.BROKEN,
-    **test_server_rules.BROKEN,
-    **test_server_rules.BROKEN_REFERENCES,
+    **broken_servers.BROKEN,
+    **broken_servers.BROKEN_REFERENCES,
     "C16": bot_that_hops,
     "C17": lambda: with_further_act(CLIENT, "other replies", CLIENT.calls("broker")[0].evidence),
 }
