@@ -174,24 +174,17 @@ def test_forged_peer_message_does_not_halt_any_server(victim, context):
     assert "halted" not in victim.errors()
 
 
-@pytest.mark.parametrize(
-    ("routing_id", "sentence"),
-    [(b"", "runs an older version"), (OwnerSecret(b"another user").new_peer_id(""), "another user of this")],
-    ids=["older version", "another user"],
-)
-def test_terminal_explains_why_a_loopback_server_was_refused(new_cluster, context, tmp_path, routing_id, sentence):
-    """Servers of the first version did not name their connections."""
+def test_terminal_explains_why_another_users_loopback_server_was_refused(new_cluster, context, tmp_path):
     cluster = new_cluster("--data", tmp_path / "data", "--lang", "en")
     cluster.begin()
     cluster.wait_ready()
     with context.socket(zmq.DEALER) as other:
-        if routing_id:
-            other.routing_id = routing_id
+        other.routing_id = OwnerSecret(b"another user").new_peer_id("")
         other.connect(cluster.servers[0].address)
         other.send(write_peer(JoinRefused(cluster="c", sender="r", incarnation=1, rule="name_taken")))
         wait_until(lambda: "refused a server" in cluster.errors(), "the refusal")
     (notice,) = [line for line in cluster.errors().splitlines() if "refused a server" in line]
-    assert sentence in notice
+    assert "another user of this" in notice
     assert ("version" in notice) != ("user" in notice), "one reason"
 
 

@@ -62,7 +62,7 @@ def test_version_is_printed():
     release, commit, formats = finished.stdout.splitlines()
     assert release == f"coreto {__version__}"
     assert re.fullmatch(r"commit: ([0-9a-f]{8,}(-dirty)?|\?)", commit)
-    assert re.search(r"log \d+, server.db \d+, .*journal \d+", formats)
+    assert re.search(r"log \d+, peer \d+, server.db \d+, .*journal \d+", formats)
 
 
 @pytest.mark.parametrize(
