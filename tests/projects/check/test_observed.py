@@ -57,6 +57,7 @@ UNSEEN = {
     "S4 no reply": lambda: without_reply_in("impossible"),
     "S5 no direct message": lambda: with_further_act(SERVER, "direct refused"),
     "S8 time discarded": lambda: with_act(SERVER, "clock moved", moved="0"),
+    "S8 asks only once": lambda: with_further_act(SERVER, "asked once"),
     "S8 time not moved": lambda: without_acts(SERVER, "clock moved"),
     "S9 no election request": lambda: with_act(SERVER, "election", called=""),
     "S9 winner not followed": lambda: with_act(with_announcements("a"), "election", followed="no"),

@@ -1,9 +1,10 @@
 """The step that tests the Berkeley algorithm: it moves the coordinator's time, and watches the followers' timestamps.
 
 All copies read the computer's one clock, which the checker can't set. So it replaces the coordinator: it asks that copy
-for the time, kills it, listens at its address, and repeats its reply with a later time. The step records one action:
+for the time, kills it, listens at its address, and repeats its reply with a later time. The step records these actions:
 
     clock moved    the coordinator's time was put `shift` seconds ahead, and a follower's timestamps `moved` by so many
+    asked once     the timestamps followed, but no follower was seen to ask for the time again
 """
 
 from __future__ import annotations
@@ -123,6 +124,8 @@ class BerkeleyStep:
         stand_in.start()
         try:
             moved = self._watch_followers(leads_before, stand_in)
+            if moved > 0 and not self._is_asked_again(followers, stand_in):
+                self._recorder.record_action("asked once")
         finally:
             stand_in.stop()
             stand_in.join()
@@ -145,6 +148,20 @@ class BerkeleyStep:
             if round_count > 2 * self._sync_interval:  # this server counts seconds instead of messages
                 self._recorder.pause(ASK_AGAIN_SECONDS)
         return 0.0
+
+    def _is_asked_again(self, followers: list[ProgramCaller], stand_in: StandInCoordinator) -> bool:
+        """Send messages until there are more time requests than followers, which shows that one has asked twice."""
+        deadline = self._recorder.deadline(self._recorder.scaled_timeout(CLOCK_SECONDS))
+        round_count = 0
+        while stand_in.time_request_count <= len(followers):
+            if deadline.is_over:
+                return False
+            for follower in followers:
+                self._lead_of(follower)
+            round_count += 1
+            if round_count > 2 * self._sync_interval:  # this server counts seconds instead of messages
+                self._recorder.pause(ASK_AGAIN_SECONDS)
+        return True
 
     def _lead_of(self, follower: ProgramCaller) -> float | None:
         """Send a message, and return how many seconds the reply's timestamp is ahead, whatever its time zone.

@@ -60,7 +60,7 @@ from coreto.projects.check.program_record import (
     is_covered,
     meaning_of,
 )
-from coreto.projects.check.programs.operators import Operator
+from coreto.projects.check.programs.operators import Operator, request_loop
 from coreto.projects.check.programs.recorder import CheckRecorder, StuckError
 from coreto.projects.check.programs.relays import Interference
 from coreto.projects.check.programs.report import CheckJob
@@ -227,10 +227,13 @@ class ClientSteps:
             self._recorder.record_action("bot", channels=",".join(CHANNELS), burst=burst)
         self._recorder.record_action("working")
 
-    def _start_and_write(self, write_seconds: float = BOT_SECONDS) -> bool:
+    def _start_and_write(self, write_seconds: float = BOT_SECONDS, *, ends_at_loop: bool = False) -> bool:
         """Start the client, and make it log in, join a channel and send its first message; return whether it does.
 
         This also sets `_is_bot`: a bot sends messages whose text the checker has not typed.
+
+        With `ends_at_loop`, give up on a client that only repeats its requests. That is only for trying dialects,
+        because a correct client may poll for a while.
         """
         recorder = self._recorder
         operator = self._operator
@@ -257,7 +260,7 @@ class ClientSteps:
         operator.operate_until(
             "write",
             self._text(),
-            lambda record: has_written(record) or self._repeats_login(),
+            lambda record: has_written(record) or self._repeats_login() or (ends_at_loop and request_loop(record)),
             recorder.extended_timeout(write_seconds),
         )
         record = recorder.snapshot()
@@ -335,7 +338,7 @@ class ClientSteps:
             candidates += REPLY_DIALECTS
         for values in candidates:
             self._extend_dialect(values, JOINING_DIALECT if is_refused else {})
-            if self._start_and_write(write_seconds) and self._is_subscribed():
+            if self._start_and_write(write_seconds, ends_at_loop=True) and self._is_subscribed():
                 name = "joins by creating" if values is JOINING_DIALECT else "other replies"
                 self._recorder.record_action(name, evidence, dialect=json.dumps(values))
                 return True

@@ -10,7 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from coreto.projects.check.program_record import CheckerAction, ProgramRecord, body_of
+from coreto.projects.check.dialects import WRITES
+from coreto.projects.check.program_record import CheckerAction, ProgramRecord, body_of, meaning_of
 from coreto.projects.check.programs.program import Program, last_error
 from coreto.projects.check.programs.recorder import CheckRecorder
 from coreto.projects.check.programs.typed_answers import Goal, Typist, open_question
@@ -29,6 +30,22 @@ COMPLAINT_SECONDS = 3.0
 """Maximum wait until the client reports a refusal."""
 INPUTS_MAX = 8
 """Maximum lines typed for one goal."""
+LOOP_REQUESTS = 100
+"""A client that sends this many requests, and no message, is going round in a loop."""
+
+
+def request_loop(record: ProgramRecord) -> str:
+    """If the running client keeps sending requests but never a message, say so; otherwise return an empty string."""
+    since = record.client_start_time
+    services = [meaning_of(request).service for request in record.messages("broker", sent=True) if request.time > since]
+    if len(services) < LOOP_REQUESTS or set(services) & set(WRITES):
+        return ""
+    return _(
+        "The client sent {count} requests and no message. It keeps repeating {services}. Does it wait for the reply, "
+        "and read it correctly?",
+        count=len(services),
+        services=printable(", ".join(sorted({f"'{service}'" for service in services[-LOOP_REQUESTS // 2 :]}))),
+    )
 
 
 class Operator(Protocol):
@@ -142,6 +159,8 @@ class TypingOperator:
             self._recorder.record_action("unconnected")
             if tried_ports(record):
                 return with_tried_ports(_("No request from the client reached the broker."), record)
+        if loop := request_loop(record):
+            return loop
         if requests and not screen.strip():
             return _(
                 "After its '{service}' request, the client sent nothing more and ignored what Coreto typed. Is its "

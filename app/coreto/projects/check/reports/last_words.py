@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 import msgspec
 
 from coreto.projects.check.program_record import AnyEntry, Exited, ProgramMessage, TypedLine, body_of, topic_of
+from coreto.projects.check.programs.operators import request_loop
 from coreto.projects.check.programs.report import CheckReport
 from coreto.texts import _
 from coreto.wire.names import printable
@@ -51,7 +52,8 @@ def last_words(report: CheckReport) -> list[LastWords]:
     first_by_error: dict[str, Exited] = {}
     for end in failed_ends:
         first_by_error.setdefault(end.error, end)
-    is_stuck = bool(report.record.actions("stuck"))
+    # A client that keeps repeating its requests has not stopped at any step.
+    is_stuck = bool(report.record.actions("stuck")) and not request_loop(report.record)
     chosen_ends = list(first_by_error.values())[:ERRORS_SHOWN]
     if not chosen_ends:
         chosen_ends = [end for end in ends if not end.reason and (end.lines or is_stuck)][:1]

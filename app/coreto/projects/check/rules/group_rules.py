@@ -117,6 +117,8 @@ def _corrects_clock(record: ProgramRecord) -> Iterator[Violation]:
                 seconds=f"{-moved:.0f}",
             )
             yield Violation(sentence, fix=_(SIGN_ADVICE))
+        elif record.actions("asked once"):
+            raise NotSeenError(_("The server corrected its clock once, but was not seen to ask for the time again."))
         return
     observations = _actions_with_several_copies(record, "time exchanged")
     if observations[0].details["how"] == "other":
@@ -135,9 +137,11 @@ def _corrects_clock(record: ProgramRecord) -> Iterator[Violation]:
             )
         else:
             count = len(record.calls("broker", asked_by_program=False))
+            # Without an announcement, the code that asks may be right, and only lack a coordinator to ask.
+            was_announced = any(map(coordinator_in, record.messages("proxy", sent=True)))
             yield Violation(
                 _("The server copies answered {count} requests but never asked each other for the time.", count=count),
-                fix=_(S8.advice),
+                fix=_(S8.advice) if was_announced else "",
             )
     else:
         raise NotSeenError(_("The copies ask for the time, but the checker could not move the coordinator's clock."))
@@ -280,9 +284,13 @@ def _spread_problems(action: CheckerAction) -> Iterator[Violation]:
     if action.details["missing"]:
         _require_certainty(action)
         sentence = _(_MISSING_TEXTS[action.details["missing"]], **action.details)
+        fix = _("send every write to the other servers")
+        if action.details["missing"] == "messages":
+            fix = _("have every server receive each message, and save it in its own files")
         if action.details["writer"] != "1":
+            fix = ""  # replication worked before the restart, and the record doesn't show what has changed
             sentence = _("Copy {writer} had been restarted.", **action.details) + " " + sentence
-        yield Violation(sentence, fix=_("send every write to the other servers"))
+        yield Violation(sentence, fix=fix)
     elif action.details["unseen"]:
         yield Violation(_(UNREADABLE_MESSAGES), result="no verdict")
     elif action.details["doubled"]:

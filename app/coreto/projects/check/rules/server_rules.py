@@ -375,6 +375,13 @@ def _publishes(record: ProgramRecord) -> Iterator[Violation]:
         yield Violation(_("The server accepted no direct message, so none could be published."), result="no verdict")
 
 
+def _has_any_text(record: ProgramRecord, publications: list[ProgramMessage]) -> bool:
+    """Whether one of these publications has the text of any message that the checker sent."""
+    texts = {body_of(request).data.get("message") for request, _reply in record.calls("broker", asked_by_program=False)}
+    published = str([body_of(publication).fields or publication.frames[-1] for publication in publications])
+    return any(str(text) in published for text in texts if text)
+
+
 def _why_not_delivered(record: ProgramRecord, topic: str, token: str) -> Violation:
     """Describe what reached the proxy, if anything, in place of the message with this token."""
     # A server may also pass the message to its peers through the proxy, so prefer a topic that resembles the right one.
@@ -388,10 +395,11 @@ def _why_not_delivered(record: ProgramRecord, topic: str, token: str) -> Violati
             found=printable(topic_of(stray)),
         )
         return Violation(sentence, (stray,), fix=fix)
-    for other in record.messages("proxy", sent=True):
-        if topic_of(other) == topic:
-            fix = _("include the request's 'message' in the publication") if body_of(other).fields else _(USE_ENCODER)
-            return Violation(_("The publication does not include the message's text."), (other,), fix=fix)
+    others = [other for other in record.messages("proxy", sent=True) if topic_of(other) == topic]
+    # A publication with the text of another message shows that this one was lost, and not stripped of its text.
+    if others and not _has_any_text(record, others):
+        fix = _("include the request's 'message' in the publication") if body_of(others[0]).fields else _(USE_ENCODER)
+        return Violation(_("The publication does not include the message's text."), (others[0],), fix=fix)
     sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
     if has_tried(record, "proxy") or record.messages("proxy", sent=True):
         return Violation(sentence, fix=_(_PUBLISH_ALL))
@@ -461,12 +469,13 @@ def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
     for listed in record.actions("listed"):
         if listed.details["service"] == lost_kind and not _has_name(listed):
             raise NotSeenError(_("The reply to '{service}' was wrong even before the restart.", service=lost_kind))
-    was_on_disk = lost_kind in action.details.get("saved", "").split(",")
-    fix = (
-        _("the data was saved: load it when the server starts, and don't overwrite it")
-        if was_on_disk
-        else _(S10.advice)
-    )
+    saved = action.details.get("saved", "")
+    if lost_kind in saved.split(","):
+        fix = _("the data was saved: load it when the server starts, and don't overwrite it")
+    elif saved and lost_kind != "messages":  # the message is the last write, so no later one can have replaced it
+        fix = _("the files had other data, but not this name: save it too, and don't let a later write replace it")
+    else:
+        fix = _(S10.advice)
     if lost_kind == "messages":
         sentence = _("After the server was restarted, the messages were neither in 'history' nor in its files.")
         yield Violation(sentence, requirement="message-storage", fix=fix)
