@@ -2,14 +2,22 @@
 
 import zlib
 
+import msgpack
+import pytest
+
 from coreto.journal.events import Found, RoleEnded
 from coreto.projects.tap import live
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.files import read_capture
+from coreto.projects.tap.findings.rivals import CoordinatorWatcher
 from coreto.projects.tap.formats.schema import Schema
+from coreto.projects.tap.hosts import Hosts
+from coreto.projects.tap.layout import Layout
 from coreto.projects.tap.live import LiveTap
+from coreto.projects.tap.meaning.coordinator import Announcement
+from coreto.projects.tap.message import Host
 from coreto.projects.tap.survey import sharing
-from tests.projects.tap.systems import NAMES
+from tests.projects.tap.systems import HERE, NAMES, moved
 from tests.support.captures import BEGAN, REFERENCE, SERVERS, System, pcap
 
 HEADER_BYTES = 24
@@ -57,6 +65,22 @@ def test_messages_that_reach_no_other_server_are_reported(tmp_path):
     summary = summary_of(elected(replicates=False).chat(90), tmp_path)
     assert sorted(codes(summary)) == [("not_copied", "alfa"), ("not_copied", "beta")]
     assert f": {summary.findings[0].count}. The first is “oi”." in summary.findings[0].text
+
+
+@pytest.mark.parametrize(("is_copied", "expected"), [(False, [("not_copied", "beta")]), (True, [])])
+def test_on_a_shared_address_a_message_is_missing_only_if_no_copy_was_seen(tmp_path, is_copied, expected):
+    system = elected()
+    system.replicates = False
+    system.request("ana", "alfa", "publish", "bom dia a todos")
+    if is_copied:  # to a socket that the tap takes for one of alfa's
+        system.listening["alfa"][1].send(b"servers", msgpack.packb({"op": "replicate", "text": "bom dia a todos"}))
+    for _second in range(20):
+        system.wire.wait(1)
+        for name in SERVERS:
+            system.ask_reference(name, "heartbeat")
+    (tmp_path / "run.pcap").write_bytes(pcap(moved(system.wire.packets, HERE, HERE)))
+    found = codes(read_capture(tmp_path / "run.pcap").summary())
+    assert [one for one in found if one[0] == "not_copied"] == expected
 
 
 def test_late_copy_withdraws_the_finding(tmp_path):
@@ -121,3 +145,15 @@ def test_long_stream_places_each_new_socket_and_forgets_closed_ones(monkeypatch)
     assert codes(summary) == []
     assert sorted(host.name for host in summary.hosts) == ["alfa", "ana", "beta", "bia", "broker", "proxy", "reference"]
     assert len(live_tap.tap.layout.programs) < 40
+
+
+def test_coordinator_is_not_dead_while_the_loose_socket_that_announced_it_is_connected():
+    hosts = Hosts(Corrections(), Layout())
+    coordinator = Host("s3", HERE, role="server", ended=5.0)
+    publisher = Host("PUB:40534", HERE, role="server", is_socket=True, connections=1)
+    hosts.all += [coordinator, publisher, Host("s1", HERE, role="server", connections=1)]
+    watcher = CoordinatorWatcher(None, hosts, None)
+    watcher.announcements[Announcement(1.0, "m1", publisher, coordinator, "named")] = None
+    assert watcher.dead_coordinator(6.0) is None
+    publisher.connections = 0
+    assert watcher.dead_coordinator(6.0) is coordinator

@@ -234,3 +234,55 @@ def test_socket_is_not_joined_with_a_differently_named_peer_whose_clock_it_conti
     answer.ballots = answer.votes[request] = 9
     programs = join_sockets({Host("DEALER", HERE): socket for socket in sockets.values()}, "servers")
     assert [programs[socket.id].name for socket in sockets.values()] == [sender for sender, _receiver in sockets]
+
+
+class Drawn:
+    """Sockets with given evidence: a broker, a reference, and whatever a test adds."""
+
+    def __init__(self):
+        self.hosts = {}
+        self.front, self.back = self.socket("ROUTER", has_replied=True), self.socket("DEALER")
+        self.front.relays = {self.back}
+        self.reference, self.proxy = self.socket("REP", has_replied=True), self.socket("XSUB")
+
+    def socket(self, kind, peer=None, voted=None, **fields):
+        socket_id = SocketId(HERE, 5570 + len(self.hosts), len(self.hosts))
+        new_socket = ObservedSocket(socket_id, HERE, kind, self.hosts.get(peer), **fields)
+        if voted:
+            new_socket.ballots = new_socket.votes[voted] = 9
+        self.hosts[new_socket] = Host(kind, HERE)
+        return new_socket
+
+    def registration(self, name, **fields):
+        return self.socket("REQ", self.reference, sent=1, kinds={"rank"}, field_values={"user": name}, **fields)
+
+    def programs(self):
+        programs = join_sockets({host: socket for socket, host in self.hosts.items()}, "servers")
+        return {socket: programs[socket.id] for socket in self.hosts}
+
+
+def test_publisher_is_not_joined_with_the_port_whose_replies_its_clock_continues():
+    drawn = Drawn()
+    port = drawn.socket("REP", has_replied=True)
+    publisher = drawn.socket("PUB", drawn.proxy, voted=port)
+    programs = drawn.programs()
+    assert programs[publisher] is not programs[port]
+
+
+def test_client_and_server_with_different_names_stay_apart_although_they_close_together():
+    drawn = Drawn()
+    server = drawn.registration("s1", closes=True, ended=9.0)
+    bot = drawn.socket("REQ", drawn.front, sent=1, field_values={"user": "bot"}, closes=True, ended=9.0)
+    programs = drawn.programs()
+    assert (programs[server].name, programs[bot].name) == ("s1", "bot")
+
+
+def test_nameless_sockets_that_may_belong_to_a_named_server_are_no_program():
+    drawn = Drawn()
+    server, _other = drawn.registration("s1"), drawn.registration("s2")
+    worker = drawn.socket("REP", drawn.back, has_replied=True)
+    drawn.socket("PUB", drawn.proxy, voted=worker)
+    first_port, second_port = (drawn.socket("REP", has_replied=True) for _server in range(2))
+    request = drawn.socket("REQ", first_port, voted=drawn.socket("REQ", second_port))
+    programs = drawn.programs()
+    assert [programs[socket].is_socket for socket in (server, worker, request)] == [False, True, True]

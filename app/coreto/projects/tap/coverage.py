@@ -141,7 +141,8 @@ def _describe_limits(hosts: Hosts) -> Iterator[str]:
         )
     if any(host.addresses for host in hosts.all):
         yield _("Some programs share an address, so Coreto inferred which sockets belong together.")
-    if unjoined_names := [host.name for host in hosts.all if host.reason == "unjoined"]:
+    parts_of_servers = [host.name for host in hosts.all if host.is_socket and host.role == "server"]
+    if unjoined_names := parts_of_servers + [host.name for host in hosts.all if host.reason == "unjoined"]:
         yield _("These sockets could not be matched to a program: {names}.", names=_list_names(unjoined_names))
 
 

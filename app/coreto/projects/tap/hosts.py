@@ -246,7 +246,8 @@ class Hosts:
                 name = host.role
             elif is_word(host.alias) and aliases[host.alias] == 1:
                 name = host.alias
-            if not name and host.addresses and host.role != "unknown":
+            is_part_of_server = host.is_socket and host.role == "server"
+            if not name and host.addresses and host.role != "unknown" and not is_part_of_server:
                 name = f"{host.role}:{host.address.rpartition(':')[2]}"
             if name and not host.is_named and name not in self._by_name:
                 self._rename(host, name)

@@ -37,7 +37,7 @@ class ReplicaWatcher:
     def check(self, now: float) -> None:
         still_missing: deque[tuple[Post, Host]] = deque(maxlen=POSTS_MAX)
         for post, server in self._missing:
-            if server in post.routes_by_server:
+            if _may_have_reached(post, server):
                 self._findings.withdraw(Key("not_copied", (server,)), post.id)
             else:
                 still_missing.append((post, server))
@@ -51,7 +51,7 @@ class ReplicaWatcher:
             if any(receiver.role != "server" or receiver.is_socket for receiver in post.routes_by_server):
                 continue
             for server in servers:
-                if server not in post.routes_by_server and self._was_running(server, accepted_at, now):
+                if not _may_have_reached(post, server) and self._was_running(server, accepted_at, now):
                     self._missing.append((post, server))
                     self._findings.add(Key("not_copied", (server,)), accepted_at, post.id, text=post.text)
 
@@ -69,3 +69,11 @@ class ReplicaWatcher:
         has_started = 0 < max(server.first_time, returned_at) <= accepted_at
         has_stayed = not server.is_down and server.connected_until(now) >= accepted_at + COPY_SECONDS
         return has_started and has_stayed and not self._has_unread(server)
+
+
+def _may_have_reached(post: Post, server: Host) -> bool:
+    """Whether a server has a post, or may have it. On a shared address, the owner of each socket is only inferred, so
+    any copy may be the one for this server: the post is missing only if it went nowhere after the client's request."""
+    if server in post.routes_by_server:
+        return True
+    return bool(server.addresses) and sum(map(len, post.routes_by_server.values())) > 1

@@ -144,6 +144,8 @@ class CoordinatorWatcher:
             return host
         if host.connections or not host.ended:
             return None
+        if latest.sender.is_socket and latest.sender.connections:  # that loose socket may be the coordinator's own
+            return None
         is_outlived = any(
             other.connections or other.ended >= host.ended + GONE_SECONDS for other in self._other_servers(host)
         )

@@ -16,7 +16,7 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
-from itertools import combinations
+from itertools import combinations, filterfalse
 from typing import NamedTuple
 
 from coreto.projects.tap.delivery import has_whole_name
@@ -61,7 +61,7 @@ class _SocketGroup:
     sockets: list[ObservedSocket]
     in_other_programs: set[ObservedSocket]
     """The sockets that are known not to belong to it."""
-    names: dict[tuple[Hashable, str], str] = field(default_factory=dict)
+    names: dict[tuple[_Purpose, str], str] = field(default_factory=dict)
     """The names that its sockets send, by the socket's purpose and the field's key."""
     is_relay: bool = False
     """Whether it is a broker or a proxy, and so has no further sockets."""
@@ -89,6 +89,8 @@ class _SocketJoiner:
         """The listening sockets, as hosts, that are asked for ranks or get heartbeats."""
         self._broker_frontends: set[ObservedSocket] = set()
         """The ROUTER sockets to which clients send their requests."""
+        self._frontend_hosts: set[Host] = set()
+        """The same sockets, as hosts."""
         self._joined_by_one_vote: set[ObservedSocket] = set()
         self._sure_names: dict[ObservedSocket, dict[str, str]] = defaultdict(dict)
         """Each socket's names, by the field's key, if both the key and the values say that the field names the
@@ -116,8 +118,10 @@ class _SocketJoiner:
         self._place_listeners()
         self._join_successors()
         program_by_id: dict[SocketId, Program] = {}
+        fragments = self._fragments()
         for group in self._distinct_groups():
-            program_by_id |= dict.fromkeys((socket.id for socket in group.sockets), self._program(group))
+            program = self._program(group, is_fragment=group in fragments)
+            program_by_id |= dict.fromkeys((socket.id for socket in group.sockets), program)
         return program_by_id
 
     # Evidence, the strongest first.
@@ -153,6 +157,9 @@ class _SocketJoiner:
             and (listener.relays or listener.owes_reply)
             and not self._is_broker_backend(listener)
         }
+        self._frontend_hosts = {
+            host for host, socket in self._socket_by_host.items() if socket in self._broker_frontends
+        }
 
     def _find_names(self) -> dict[ObservedSocket, list[str]]:
         """Return the names that each socket gives itself.
@@ -184,13 +191,15 @@ class _SocketJoiner:
     def _join_by_votes(self, votes_min: int) -> None:
         """Join each socket with the one for which it has clearly voted, the surest pairs first."""
         pairs = []
-        for socket in self._sockets:
+        for socket in filterfalse(self._is_peer_port, self._sockets):
             # A server's socket and the client that got its reply have seen the same Lamport timestamp, so they get the
             # same votes. The bonus of 0.1 decides for the server's.
             scores = {
                 other: votes / socket.ballots + 0.1 * (other.has_replied or other.owes_reply)
                 for other, votes in socket.votes.items()
-                if votes >= max(votes_min, VOTES_SHARE * socket.ballots) and self._may_share_clock(socket, other)
+                if votes >= max(votes_min, VOTES_SHARE * socket.ballots)
+                and not self._is_peer_port(other)
+                and self._may_share_clock(socket, other)
             }
             best_sockets = [other for other, score in scores.items() if score == max(scores.values())]
             if len({self._groups[other] for other in best_sockets}) == 1:
@@ -354,7 +363,15 @@ class _SocketJoiner:
         return has_workers or not (listener.has_replied or listener.owes_reply)
 
     def _is_broker_client(self, socket: ObservedSocket) -> bool:
-        return socket.peer is not None and self._socket_by_host.get(socket.peer) in self._broker_frontends
+        return socket.peer in self._frontend_hosts
+
+    def _is_peer_port(self, socket: ObservedSocket) -> bool:
+        """Whether it is a port at which a server answers the other servers, while its clients go through a broker.
+
+        Votes do not show who owns it. If s1 sends a copy to the port of s2 and then publishes, the publication
+        continues the clock of the reply, so the PUB socket of s1 votes for the port of s2 every time.
+        """
+        return socket.listens and socket.has_replied and bool(self._broker_frontends)
 
     def _is_reference(self, socket: ObservedSocket) -> bool:
         return socket.listens and any(self._socket_by_host.get(host) is socket for host in self._references)
@@ -406,6 +423,15 @@ class _SocketJoiner:
             for first, second in ((socket, other), (other, socket))
         )
 
+    def _introductions(self, group: _SocketGroup) -> set[str]:
+        """Return the names under which a group presents itself to the broker or to the reference. A name that it sends
+        elsewhere may be that of a user whose message it passes on."""
+        return {
+            name
+            for (purpose, key), name in group.names.items()
+            if (purpose.target in self._references or purpose.target in self._frontend_hosts) and is_own_name(key)
+        }
+
     def _may_merge(self, first: _SocketGroup, second: _SocketGroup) -> bool:
         """Whether nothing shows that two groups of sockets are different programs."""
         if first is second:
@@ -420,6 +446,9 @@ class _SocketJoiner:
             or second.is_relay
             or any(large.names.get(key, name) != name for key, name in small.names.items())
         ):
+            return False
+        small_names, large_names = self._introductions(small), self._introductions(large)
+        if small_names and large_names and small_names.isdisjoint(large_names):
             return False
         return not any(
             self._groups[twin] is large and _overlap(socket, twin)
@@ -445,7 +474,26 @@ class _SocketJoiner:
     def _distinct_groups(self) -> list[_SocketGroup]:
         return list(dict.fromkeys(self._groups.values()))
 
-    def _program(self, group: _SocketGroup) -> Program:
+    def _fragments(self) -> set[_SocketGroup]:
+        """Return the groups that may be further sockets of the servers that give their names to the reference.
+
+        They give no name there themselves. Either they only publish and ask servers or the reference, or they answer
+        the broker while a named server has no socket for that.
+        """
+        groups = self._distinct_groups()
+        named = {group for group in groups if any(purpose.target in self._references for purpose, _key in group.names)}
+        if not named:
+            return set()
+        ports = self._references | {host for host, one in self._socket_by_host.items() if self._is_peer_port(one)}
+        senders = {
+            group
+            for group in groups
+            if all(one.peer in ports or (one.kind == "PUB" and not one.listens) for one in group.sockets)
+        }
+        workers = {group for group in groups if any(one.kind == "REP" and not one.listens for one in group.sockets)}
+        return (senders | workers if named - workers else senders) - named
+
+    def _program(self, group: _SocketGroup, *, is_fragment: bool) -> Program:
         """Describe a group. Sockets of only one purpose, without a name or a start, may be just a part of a program."""
         sockets = sorted(group.sockets, key=lambda socket: (not socket.listens, socket.began))
         first = sockets[0]
@@ -456,7 +504,7 @@ class _SocketJoiner:
             (word for (_purpose, key), word in group.names.items() if is_own_name(key) or key.isdigit()), default=""
         )
         began = min((member.began for member in sockets if member.shows_start), default=0.0)
-        return Program(f"{first.kind}:{first.id.port}", addresses, name, began, is_socket)
+        return Program(f"{first.kind}:{first.id.port}", addresses, name, began, is_socket or is_fragment)
 
 
 def _grouped(
