@@ -161,7 +161,9 @@ def test_learn_command_prints_the_cards_of_a_lesson_file_or_its_syntax_error(tmp
     shown = run("learn", file, "--lang", "en").stdout
     assert "✓ A: Sim" in shown
     assert "\x1b" not in shown
-    assert json.loads(run("learn", file, "--json").stdout)["cards"][1]["action"] == ["/restart {down}"]
+    card = json.loads(run("learn", file, "--json").stdout)["cards"][1]
+    assert card["action"] == ["/restart {down}"]
+    assert "lens" in card
     file.write_text(PLAN.replace("Resposta A", "Resposta E"), "utf-8")
     finished = run("learn", file, "--lang", "pt")
     assert (finished.returncode, finished.stderr.strip()) == (2, "aula.md, linha 21: o cartão não tem a alternativa E")

@@ -130,7 +130,10 @@ def _read_file(options: argparse.Namespace, step_names: list[str]) -> int:
     _check_against_cluster(plan, cluster_folder(options.data))
     if options.json:
         remarks = {"notes": plan.notes, "warnings": plan.warnings, "dead_links": plan.dead_links}
-        show_data(msgspec.to_builtins(plan.lesson) | remarks)
+        lesson = msgspec.to_builtins(plan.lesson)
+        for card in filter(None, [*lesson["cards"], lesson["challenge"]]):
+            card["lens"] = card.pop("tab")  # the key that scripts read
+        show_data(lesson | remarks)
     else:
         show_lines(_understood(plan))
         fine = _("The lesson has no errors. To teach it, add the file in the web interface, under Learn.")
