@@ -130,6 +130,8 @@ class Lesson:
 
     def typo(self, kind):
         self._command(TYPOS[kind])
+        # Text still belongs to the chosen conversation, but needs a yes.
+        self.is_open &= not (kind == "receiver" and self.device.holds_after_unknown_receiver)
 
     # The user writes.
 
