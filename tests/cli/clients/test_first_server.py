@@ -85,7 +85,8 @@ def test_check_gives_the_server_a_short_report_without_failures(tmp_path):
     (tmp_path / "server.py").write_text(CODE, "utf-8")
     check = run(CHECK, tmp_path)
     assert check.returncode == 0, check.stdout
-    assert re.findall(r"(?m)^[✗!~?-] \w+", check.stdout) == ["! S13"]
+    assert re.findall(r"(?m)^[✗!~?-] \w+", check.stdout) == []
+    assert "Optional advice: S13" in check.stdout
     assert len(check.stdout.splitlines()) < 10
 
 

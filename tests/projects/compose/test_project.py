@@ -140,7 +140,7 @@ BILLIONS = "x-0: &a0 [1, 1]\n" + "".join(f"x-{n}: &a{n} [*a{n - 1}, *a{n - 1}]\n
         ("[" * 5000, "nested too deeply"),
         (BILLIONS, "more than 100000 values"),
         ("? !!binary aW5jbHVkZQ==\n: [../beside]", "line 1: .*binary"),
-        ("# ação".encode("utf-16-le"), "not in UTF-8"),
+        ("# ação".encode("utf-16-le"), "save it again as UTF-8"),
     ],
     ids=range(9),
 )
