@@ -298,6 +298,7 @@ class Lesson:
         acknowledged = [write.text for write in self._writes if write.is_stored]
         self.acknowledged_count = len(acknowledged)
         self.problems += [f"{text!r} is stored {copies[text]} times" for text in acknowledged if copies[text] != 1]
+        self._phones.run("end")  # a phone waits at its first unread message until its reader jumps to the end
         deadline = time.monotonic() + CATCH_UP_SECONDS_MAX
         while True:
             screens = self._screens()

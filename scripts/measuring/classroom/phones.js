@@ -167,6 +167,7 @@ const commands = {
     await together((phone) => phone.chatting);
     return { writes: writes.splice(0), errors: errors.splice(0) };
   },
+  end: () => phones.forEach((phone) => phone.talk.goToEnd()),
   screens: () =>
     phones.map(({ talk }) => [talk.place, talk.stretch.messages.map((message) => talk.hidden.mask(message).text)]),
 };
