@@ -199,7 +199,7 @@ def test_typed_user_and_channel_names_are_matched_case_insensitively(lines, dest
     [
         (Mode.TERMINAL, ["/jion @bia", "/join geral"]),
         (Mode.TERMINAL, ["/join"]),
-        (Mode.TERMINAL, ["/message nobody hello"]),
+        (Mode.TERMINAL, ["/history nowhere"]),
         (Mode.SCRIPT, ["/jion @bia", "/join geral"]),
     ],
 )
