@@ -83,6 +83,7 @@ await test("reading counts only at the current end, and is stored on leaving", a
   talk.seeEnd();
   same([unread(talk, "geral"), tab.drawn], [0, 1]);
   await talk.choose("lab");
+  await settle(); // the line above the unread messages is placed when they have loaded
   same([marks(server), talk.readUntil], [["mark ana geral null 10"], 0]);
   await talk.choose("geral");
   same(talk.readUntil, Infinity);

@@ -84,3 +84,7 @@ def asked(moment, service, **data):
     stamps = {"timestamp": time.time(), "clock": int(moment * 100) + 1}
     raw = msgpack.packb({"service": service, "data": {**data, **stamps}})
     return ProgramMessage(time=moment, hop="broker", sent=True, frames=(raw,), connection="01")
+
+
+def without_acts(record, *names):
+    return mapped(record, lambda one: None if isinstance(one, CheckerAction) and one.name in names else one)

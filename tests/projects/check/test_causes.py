@@ -5,8 +5,7 @@ import pytest
 from coreto.projects.check.program_record import CheckerAction, ProgramRecord, topic_of
 from coreto.projects.check.programs.operators import request_loop
 from tests.projects.check.broken_servers import SERVER, without
-from tests.projects.check.recordings import act, asked, judged, with_act
-from tests.projects.check.test_observed import without_acts
+from tests.projects.check.recordings import act, asked, judged, with_act, without_acts
 
 
 def verdict_of(rule, record):

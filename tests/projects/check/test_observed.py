@@ -13,14 +13,10 @@ from coreto.projects.check.rules.judging import judge
 from coreto.projects.check.rules.system.catalogue import SYSTEM_RULES
 from tests.projects.check import broken_clients, broken_servers, fragile_clients
 from tests.projects.check.broken_servers import REFERENCE, SERVER, with_announcements, with_further_act
-from tests.projects.check.recordings import act, asked, each, judged, mapped, with_act
+from tests.projects.check.recordings import act, asked, each, judged, mapped, with_act, without_acts
 from tests.projects.check.specimens import KINDS
 
 CLIENT = broken_clients.GOOD
-
-
-def without_acts(record, *names):
-    return mapped(record, lambda one: None if isinstance(one, CheckerAction) and one.name in names else one)
 
 
 def without_reply_in(name):
