@@ -26,6 +26,8 @@ from coreto.wire.peer import (
     Hello,
     HelloReply,
     PeerMessage,
+    Ping,
+    Pong,
     Prepare,
     PreVote,
     PreVoteReply,
@@ -270,6 +272,14 @@ class Server:
         """Return the content of its log entries."""
         log = self.node.log
         return [item.body for _, item in log.entries(1, log.last.index)]
+
+
+def answer_pings(server: Server, name: str) -> None:
+    """Let this voter answer the server's pings, and report that it is exactly as fast."""
+    for receiver, ping in server.take_sent(Ping):
+        if receiver == name:
+            own_ping = msgspec.structs.replace(ping, receiver="")
+            server.receive(from_peer(name, Pong(sent_at=ping.sent_at)), from_peer(name, own_ping))
 
 
 def become_candidate(server: Server, *voters: str, rank: int = 1) -> Epoch:

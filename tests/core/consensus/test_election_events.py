@@ -18,7 +18,7 @@ from coreto.journal.events import (
 from coreto.wire.log import POSITION_ZERO
 from coreto.wire.message_ids import peer_message_id
 from coreto.wire.peer import Append, HandoverRequest, Prepare, PreVote, PreVoteReply, Promise
-from tests.support.machines import Server, epoch, from_peer
+from tests.support.machines import Server, answer_pings, epoch, from_peer
 
 MACHINES = Path(__file__).parents[3] / "app/coreto/core"
 VOTERS = ("a", "b", "c")
@@ -136,6 +136,7 @@ def test_request_for_a_handover_is_reported():
     for _ in range(400):
         server.node.on_peer(heartbeat("a"), server.time.now)
         server.turn(0.1)
+        answer_pings(server, "a")
         if server.take_sent(HandoverRequest):
             break
     assert ("c", "asked") in [(event.asker, event.step) for event in events_of(server, HandoverChanged)]

@@ -16,7 +16,7 @@ from coreto.wire.log import POSITION_ZERO, RequestKey
 from coreto.wire.peer import Append, HandoverRequest, Prepare, StaleEpoch, TimeoutNow
 from tests.core.consensus.coordinator import Coordinator
 from tests.core.consensus.server_group import ServerGroup
-from tests.support.machines import Server, become_candidate, epoch, establish, from_peer, request
+from tests.support.machines import Server, answer_pings, become_candidate, epoch, establish, from_peer, request
 
 VOTERS = ("a", "b", "c")
 STABLE = DEFAULTS.stable
@@ -155,6 +155,7 @@ def follow(server, seconds, step=0.1, **changes):
     for _ in range(round(seconds / step)):
         server.time.now += step
         server.receive(heartbeat(**changes))
+        answer_pings(server, "a")
 
 
 def asks(server):

@@ -22,7 +22,7 @@ def append(follower, count=1):
     """Let the coordinator send entries, and say that all earlier ones are committed."""
     log, made = follower.node.log, epoch(1, "c")
     batches = (make_batch(log.last.index + 1, made, [entry(Noop())] * count, log.chain),) if count else ()
-    message = Append(epoch=made, prev=log.last, batches=batches, commit=log.last.index, published=0, seq=1)
+    message = Append(epoch=made, prev=log.last, batches=batches, commit=log.last.index, published=0, seq=1, rank=3)
     follower.receive(from_peer("c", message))
 
 

@@ -167,7 +167,7 @@ def never(*_arguments):
 
 MUTANTS = {
     "author": (PendingProtections, "_is_author_pending", never, "ownership", 1),
-    "receiver": (PendingProtections, "_is_receiver_pending", never, "privacy", 0),
+    "receiver": (PendingProtections, "_is_receiver_pending", never, "privacy", 1),
     "lookalike": (PendingProtections, "_resembles_pending_name", never, "lookalike", 0),
     "computer limit": (protected_names.Owners, "limit_refusal", ignore_pending_in("computer"), "computer limit", 0),
     "total limit": (protected_names.Owners, "limit_refusal", ignore_pending_in("total"), "total limit", 1),
