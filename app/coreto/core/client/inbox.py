@@ -116,11 +116,7 @@ class Topic(msgspec.Struct, eq=False):
 class Inbox:
     """Puts messages in order. `take` returns what to show, and `fetches` returns the requests to send."""
 
-    def __init__(self, settings: Settings, pace: float = FETCH_PACE) -> None:
-        """`pace` sets the pause between two fetches of a topic. The pause is `pace` for each message in the latest
-        reply, but at most `FETCH_PACE`, and then multiplied by the number of topics. With a small `pace`, a single
-        message comes quickly, and a busy topic is still read in batches."""
-        self._pace = pace
+    def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._topics: dict[str, Topic] = {}
         self._deliveries: list[Publication | ChannelChange] = []
@@ -218,8 +214,7 @@ class Inbox:
         # `page.index` is how far the server has applied the log, so the page lacks no message up to there.
         last_message_index = page.messages[-1].index if page.messages else 0
         topic.complete_index = max(topic.complete_index, page.index, last_message_index)
-        pace = min(FETCH_PACE, self._pace * max(1, len(page.messages)))
-        topic.next_fetch_at = topic.fetched_at + pace * len(self._topics)
+        topic.next_fetch_at = topic.fetched_at + FETCH_PACE * len(self._topics)
         if topic.last_seq != previous_seq:
             topic.unconfirmed_fetches = 0
         elif topic.is_behind:

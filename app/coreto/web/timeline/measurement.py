@@ -70,7 +70,6 @@ class Measurement(msgspec.Struct, frozen=True):
     time: float
     """When the check began, in Unix seconds."""
     fate: Fate
-    is_healthy: bool
     voters: dict[str, VoterState]
     reachable: int | None
     """How many voters count for a majority, or None if that is unknown."""
@@ -105,7 +104,6 @@ def measurement_of(state: ClusterState, time: float, faults: FaultsInForce | Non
     return Measurement(
         time,
         _FATES[state.writes],
-        not state.has_fault,
         {name: voter.state for name, voter in state.voters.items()},
         state.contact_count,
         state.cut_from_proxy,
