@@ -12,7 +12,7 @@ from coreto.faults.roles import Kill, Restart
 from coreto.journal.traffic_events import Received, Sent
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.net.worker import Worker
-from coreto.views.picture.event_selection import heartbeat_positions
+from coreto.views.picture.categories import heartbeat_positions
 from tests.support.plain import PlainClient
 from tests.support.running import plan, running
 from tests.support.spinning import watch_pauses

@@ -2,7 +2,8 @@
 
 from coreto.journal.events import FaultChanged
 from coreto.views.picture.draw import svg_of
-from coreto.views.picture.event_selection import DiagramFilter, Window, select_events
+from coreto.views.picture.event_selection import DiagramFilter, select_events
+from coreto.views.picture.windows import Window
 
 
 def test_diagram_of_a_period_without_events_is_empty_even_during_a_partition():

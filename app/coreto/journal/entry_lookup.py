@@ -22,19 +22,19 @@ def events_about_entries(events: Iterable[Event], indexes: Collection[int]) -> l
     """Return the events that concern the entries at `indexes`, and every change of coordinator. Of the events about one
     entry with the same type, role, peer and kind, keep only the first: every later `ack` confirms it again, for
     example."""
-    found: list[Event] = []
+    matching_events: list[Event] = []
     unseen_indexes: dict[tuple[object, ...], set[int]] = defaultdict(lambda: set(indexes))
     for event in events:
         if isinstance(event, RoleChanged):
             if event.state == "coordinator":
-                found.append(event)
+                matching_events.append(event)
         elif concerned := _concerned_indexes(event):
             peer_and_kind = (event.peer, event.kind) if isinstance(event, Message) else ()
             unseen = unseen_indexes[type(event), event.lane, *peer_and_kind]
             if new_indexes := [index for index in unseen if index in concerned]:
                 unseen.difference_update(new_indexes)
-                found.append(event)
-    return found
+                matching_events.append(event)
+    return matching_events
 
 
 def is_acknowledgement(event: Event) -> bool:

@@ -20,7 +20,8 @@ EVENTS_OF_A_KIND_MAX = 2_000
 ELECTION_MESSAGES = frozenset({"prepare", "promise", "refuse", "announcement", "handover_ask", "handover_now"})
 _RARE_MESSAGES = ELECTION_MESSAGES | {"call", "call_answer"}
 """Kinds of messages that are kept like state events, so that an election can be drawn hours later."""
-_VARIETIES = _RARE_MESSAGES | {"coordinator", "kill", "skew", "drift", "step", "crashed"}
+_RARE_SUBKINDS = _RARE_MESSAGES | {"coordinator", "kill", "skew", "drift", "step", "crashed"}
+"""Events with one of these states, faults or reasons have their own queue in `EventsByKind`."""
 RING_TRAFFIC_MAX = 20_000
 """Maximum messages in memory. They have their own limit, so that they do not displace the state events."""
 RING_TRAFFIC_BYTES = 4 * 1024 * 1024
@@ -46,25 +47,26 @@ class EventsByKind:
         """Keeps events with the same time in the order of their arrival."""
 
     def add(self, event: Event) -> None:
-        kept = self._by_kind.setdefault((type(event), _variety(event)), deque(maxlen=EVENTS_OF_A_KIND_MAX))
-        kept.append((event.time, next(self._numbers), event))
+        queue = self._by_kind.setdefault((type(event), _subkind(event)), deque(maxlen=EVENTS_OF_A_KIND_MAX))
+        queue.append((event.time, next(self._numbers), event))
 
     def latest(self, count: int = EVENTS_OF_A_KIND_MAX) -> list[Event]:
         """Return up to `count` events of each kind, ordered by time."""
-        numbered = (item for kept in list(self._by_kind.values()) for item in list(kept)[-count:])
+        numbered = (item for queue in list(self._by_kind.values()) for item in list(queue)[-count:])
         return [event for _time, _number, event in sorted(numbered)]
 
 
-def _variety(event: Event) -> str:
+def _subkind(event: Event) -> str:
     """Return what tells a rare event from frequent ones of its type, such as a win from many failed candidacies."""
     match event:
-        case RoleChanged(state=variety) | FaultChanged(fault=variety) | ClockCorrected(how=variety):
+        case RoleChanged(state=subkind) | FaultChanged(fault=subkind) | ClockCorrected(how=subkind):
             pass
-        case RoleEnded(reason=variety) | Message(kind=variety):
+        case RoleEnded(reason=subkind) | Message(kind=subkind):
             pass
         case _:
             return ""
-    return variety if variety in _VARIETIES else ""  # another machine may report any word, and memory is limited
+    # Another machine may report any word, and a queue for each could fill the memory.
+    return subkind if subkind in _RARE_SUBKINDS else ""
 
 
 class EventRing:

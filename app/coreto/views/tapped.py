@@ -34,7 +34,7 @@ _CATEGORY_PATTERNS = {
 
 
 def category_of_tapped_message(message: Message) -> str:
-    """Return the category of a message (see `picture.event_selection.CATEGORIES`). It is used only to colour and to
+    """Return the category of a message (see `picture.categories.CATEGORIES`). It is used only to colour and to
     filter the arrows of a diagram, so a wrong guess does little harm."""
     if message.pattern == "subscription":
         return "members"

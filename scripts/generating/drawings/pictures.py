@@ -22,7 +22,8 @@ from coreto.journal.file import read_journal
 from coreto.journal.traffic_events import Message, Traffic
 from coreto.texts import activate
 from coreto.views.picture.draw import draw_svg, plot_svg
-from coreto.views.picture.event_selection import DiagramFilter, whole_window, window_around
+from coreto.views.picture.event_selection import DiagramFilter
+from coreto.views.picture.windows import whole_window, window_around
 from tests.support.cluster import Cluster
 from tests.support.program import COMMAND, environment
 

@@ -7,7 +7,7 @@ from coreto.journal.events import FaultChanged, RoleChanged
 from coreto.journal.traffic_events import Applied, AppliedEntry, Received, Sent
 from coreto.teaching.scenarios.model import PicturePart
 from coreto.teaching.scenarios.run import draw
-from coreto.views.picture.event_selection import NothingToShowError
+from coreto.views.picture.windows import NothingToShowError
 
 NAMES = {"first": "s2", "second": "s1"}
 

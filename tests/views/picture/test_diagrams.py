@@ -7,13 +7,8 @@ import pytest
 from coreto.journal import events as ev
 from coreto.texts import activate
 from coreto.views.picture.draw import draw_text, picture_of
-from coreto.views.picture.event_selection import (
-    DiagramFilter,
-    NothingToShowError,
-    whole_window,
-    window_around,
-    window_of_last_events,
-)
+from coreto.views.picture.event_selection import DiagramFilter
+from coreto.views.picture.windows import NothingToShowError, whole_window, window_around, window_of_last_events
 from tests.support.journals import real
 
 GOLDEN = Path(__file__).with_name("golden")

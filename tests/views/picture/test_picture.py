@@ -14,9 +14,10 @@ from coreto.journal.events import RoleEnded, RoleStarted
 from coreto.journal.traffic_events import Sent
 from coreto.views.picture.coordinates import place_diagram
 from coreto.views.picture.draw import draw_svg, draw_text, picture_of
-from coreto.views.picture.event_selection import DiagramFilter, select_events, whole_window
+from coreto.views.picture.event_selection import DiagramFilter, select_events
 from coreto.views.picture.layout import lay_out
 from coreto.views.picture.svg import Text, boxes_overlap, write_svg
+from coreto.views.picture.windows import whole_window
 from tests.support.journals import BEGUN, PICTURES, journals, real, received, sent
 
 NAMES = ("s1", "s2", "s3", "broker")

@@ -5,7 +5,7 @@ import re
 import msgspec
 import pytest
 
-from coreto.views.picture.event_selection import default_window, whole_window
+from coreto.views.picture.windows import default_window, whole_window
 from coreto.web.hosting.journal_page import write_page
 from coreto.web.timeline.diagrams import KINDS, draw
 from coreto.web.timeline.frames import frames_of_journal

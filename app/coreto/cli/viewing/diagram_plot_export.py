@@ -33,30 +33,25 @@ from coreto.output.results import Drawing
 from coreto.projects.tap.files import is_capture
 from coreto.texts import _
 from coreto.texts.quantities import UnreadableError, read_jump
+from coreto.views.picture.categories import ALL_KINDS, CATEGORIES
 from coreto.views.picture.coordinates import place_diagram
 from coreto.views.picture.draw import plot_svg
-from coreto.views.picture.event_selection import (
-    ALL_KINDS,
-    CATEGORIES,
-    EVENTS_MAX,
-    DiagramFilter,
-    NothingToShowError,
-    Window,
-    default_window,
-    exported_steps,
-    select_events,
-    whole_window,
-    window_around,
-    window_of_last_events,
-)
+from coreto.views.picture.event_selection import EVENTS_MAX, DiagramFilter, exported_steps, select_events
 from coreto.views.picture.exports import json_lines, shiviz_log
 from coreto.views.picture.layout import lay_out
-from coreto.views.picture.model import Picture
 from coreto.views.picture.panels import PANELS, PANELS_DEFAULT
 from coreto.views.picture.plot import COLUMNS_DEFAULT, RANGE_COLUMNS, write_sparklines
 from coreto.views.picture.series import series_of
 from coreto.views.picture.svg import write_svg
 from coreto.views.picture.text import write_text
+from coreto.views.picture.windows import (
+    NothingToShowError,
+    Window,
+    default_window,
+    whole_window,
+    window_around,
+    window_of_last_events,
+)
 from coreto.web.hosting.journal_page import page_parts, warn_if_truncated
 
 PAGE_REFUSES = ("--from", "--around", "--last", "--lanes", "--kinds", "--entry", "--channel")
@@ -67,10 +62,10 @@ def run_pictures(options: argparse.Namespace) -> int:
     try:
         paths = [Path(file) for file in options.files]
         captures = [path for path in paths if is_capture(path)]
-        tapped = [journal_of(captures, options)] if captures else []  # it shows its own progress
+        capture_journals = [journal_of(captures, options)] if captures else []  # it shows its own progress
         with WorkingLine() as progress_line:
-            recorded = [_read(path, progress_line) for path in paths if path not in captures]
-            headers, journals = zip(*recorded, *tapped, strict=True)
+            file_journals = [_read(path, progress_line) for path in paths if path not in captures]
+            headers, journals = zip(*file_journals, *capture_journals, strict=True)
             events = merge(journals)
             if options.command == "diagram":
                 return _diagram(events, options, progress_line)
@@ -119,12 +114,8 @@ def _diagram(events: Sequence[Event], options: argparse.Namespace, progress_line
     if options.svg:
         return _write(write_svg(place_diagram(picture)), picture_path(options.svg, say))
     title = f"{picture.title} ({picture.subtitle})"
-    show(Drawing(title, tuple(write_text(picture)), picture.footer), _data(picture), as_json=options.json)
+    show(Drawing(title, tuple(write_text(picture)), picture.footer), msgspec.to_builtins(picture), as_json=options.json)
     return DONE
-
-
-def _data(picture: Picture) -> dict[str, object]:
-    return dict(msgspec.to_builtins(picture))
 
 
 def _plot(events: Sequence[Event], options: argparse.Namespace, progress_line: WorkingLine) -> int:

@@ -15,13 +15,7 @@ from coreto.journal.traffic_events import Message
 from coreto.launcher.admin.control_client import JournalClient
 from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX
 from coreto.texts import _
-from coreto.views.picture.event_selection import (
-    MARGIN_AFTER,
-    NothingToShowError,
-    Window,
-    window_around,
-    window_of_last_events,
-)
+from coreto.views.picture.windows import MARGIN_AFTER, NothingToShowError, Window, window_around, window_of_last_events
 
 MESSAGE_SECONDS = 1.0
 """The events of a message are read from this many seconds before its log entry."""

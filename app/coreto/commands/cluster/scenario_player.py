@@ -27,7 +27,8 @@ from coreto.texts import _, language
 from coreto.views.event_descriptions import describe_event
 from coreto.views.experiment_report import LabReport, write_report
 from coreto.views.picture.draw import draw_svg
-from coreto.views.picture.event_selection import LAST_EVENTS, DiagramFilter
+from coreto.views.picture.event_selection import DiagramFilter
+from coreto.views.picture.windows import LAST_EVENTS
 
 LISTED_EVENTS_MAX = 60
 """Maximum events listed on the web page about a lesson."""

@@ -561,7 +561,7 @@ def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
     number_max=HISTORY_ROWS_MAX,
 )
 def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
-    from coreto.views.picture.event_selection import heartbeat_positions
+    from coreto.views.picture.categories import heartbeat_positions
 
     journal = session.need_journal()
     limit = int(count or TRACE_DEFAULT)
@@ -595,15 +595,17 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
     # The code that draws is loaded only when it is needed, so that the prompt starts sooner.
     from coreto.commands.cluster.diagram_events import events_around, events_of_entry, last_events
     from coreto.views.picture.draw import draw_svg, picture_of
-    from coreto.views.picture.event_selection import AROUND, EVENTS_MAX, LAST_EVENTS, DiagramFilter
+    from coreto.views.picture.event_selection import EVENTS_MAX, DiagramFilter
+    from coreto.views.picture.panels import DIAGRAM_TOPICS
     from coreto.views.picture.text import explain_messages, write_text
+    from coreto.views.picture.windows import LAST_EVENTS
 
     what, path = _picture_and_file(what, file)
     journal = session.need_journal()
     entry = index_of(session) if what == MESSAGE else 0
     if entry:
         events, window = events_of_entry(journal, entry)
-    elif what in AROUND:
+    elif what in DIAGRAM_TOPICS:
         events, window = events_around(journal, what)
     else:
         events, window = last_events(journal, int(what or LAST_EVENTS))
@@ -623,14 +625,14 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
 
 def _picture_and_file(subject: str, file: str) -> tuple[str, Path | None]:
     """Check the arguments of /diagram; return what to draw, and the file for it, if there is one."""
-    from coreto.views.picture.event_selection import AROUND
+    from coreto.views.picture.panels import DIAGRAM_TOPICS
 
     if is_picture(subject) and not file:
         file = subject
         subject = ""
     subject = PORTUGUESE.get(comparable(subject), subject.lower())
     is_event_count = bool(whole_number(subject, EVENTS_PER_REPLY_MAX))
-    if subject not in ("", *AROUND, MESSAGE) and not is_event_count:
+    if subject not in ("", *DIAGRAM_TOPICS, MESSAGE) and not is_event_count:
         usage = _(
             "`coordinator`, `kill`, `message`, or a number of events (at most {limit})", limit=EVENTS_PER_REPLY_MAX
         )

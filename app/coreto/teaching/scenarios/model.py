@@ -11,7 +11,8 @@ from typing import Any, Literal
 
 import msgspec
 
-from coreto.views.picture.event_selection import EVENTS_MAX, MARGIN_AFTER, MARGIN_BEFORE
+from coreto.views.picture.event_selection import EVENTS_MAX
+from coreto.views.picture.windows import MARGIN_AFTER, MARGIN_BEFORE
 
 FORMAT = 1
 """Version of the file format."""

@@ -26,14 +26,8 @@ from coreto.teaching.scenarios.rules import check_rules, figures_of, verdict_of
 from coreto.teaching.scenarios.stage import ScenarioCluster, StallMeter
 from coreto.texts import ExplainedError, _
 from coreto.views.picture.draw import draw_svg, plot_svg
-from coreto.views.picture.event_selection import (
-    DiagramFilter,
-    NothingToShowError,
-    Window,
-    default_window,
-    whole_window,
-    window_around,
-)
+from coreto.views.picture.event_selection import DiagramFilter
+from coreto.views.picture.windows import NothingToShowError, Window, default_window, whole_window, window_around
 
 EXPLAINED_ERRORS = (ExplainedError, OSError)
 """Errors that prevent a verdict."""

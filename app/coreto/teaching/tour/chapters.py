@@ -42,13 +42,8 @@ from coreto.teaching.scenarios.stage import ScenarioCluster, StallMeter
 from coreto.texts import N_, _
 from coreto.views.event_descriptions import describe_event
 from coreto.views.picture.draw import draw_svg, plot_svg
-from coreto.views.picture.event_selection import (
-    DiagramFilter,
-    NothingToShowError,
-    Window,
-    default_window,
-    window_around,
-)
+from coreto.views.picture.event_selection import DiagramFilter
+from coreto.views.picture.windows import NothingToShowError, Window, default_window, window_around
 
 CHANNEL = "coreto"
 CONVERSATION = (

@@ -34,12 +34,16 @@ class Hop(msgspec.Struct, gc=False):
     is_sent: bool = False
     """Whether the stream has passed the `Sent`."""
     receivers: tuple[str, ...] = ()
+    """The lanes that have received it so far. A publication has several."""
     is_shown: bool = False
+    """Whether the diagram shows the `Sent`, and must therefore show its receipts."""
     is_counted: bool = False
+    """Whether the diagram's footer has counted it as left out."""
     position: int | None = None
     """The position of the `Sent` in a `History`."""
     textbook_clock: int = 0
     vector_clock: dict[str, int] | None = None
+    """`textbook_clock` and `vector_clock` are the sender's, at the `Sent`."""
 
 
 Step = tuple[Event, Hop | None]
@@ -147,11 +151,15 @@ class _CausalSorter:
 
         If two runs used the same message ids, two lanes may each wait for a message that the other sends later.
         """
-        message_id = min(self._waiting, key=self._waiting.__getitem__, default=None)
-        if message_id is None or self._waiting[message_id][0][0] > time:
+        if not self._waiting:
+            return False
+        message_id = min(self._waiting, key=self._waiting.__getitem__)
+        receipt_time, _position, _event = self._waiting[message_id][0]
+        if receipt_time > time:
             return False
         for receipt in self._waiting.pop(message_id):
-            self._orphans.add(receipt[1])
+            _time, position, _event = receipt
+            self._orphans.add(position)
             heappush(self._heads, receipt)
         return True
 

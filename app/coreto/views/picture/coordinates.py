@@ -15,7 +15,7 @@ import msgspec
 
 from coreto.journal.traffic_events import CLIENTS
 from coreto.texts import N_, _
-from coreto.views.picture.event_selection import CATEGORIES
+from coreto.views.picture.categories import CATEGORIES
 from coreto.views.picture.model import Arrow, Cell, Dot, Picture, RoleSpan
 from coreto.views.picture.svg import (
     LARGE,

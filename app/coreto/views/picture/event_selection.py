@@ -19,24 +19,40 @@ import msgspec
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.journal.events import Halted, PublicationsReceived, RoleEnded, RoleStarted
-from coreto.journal.events_on_disk import StoredEvents, between, events_near, state_events, time_span
+from coreto.journal.events_on_disk import StoredEvents, between, events_near, state_events
 from coreto.journal.tapped_events import is_tapped
 from coreto.journal.traffic_events import Message, Received, Sent, Snapshot, Traffic
-from coreto.texts import N_, ExplainedError, _, plural
+from coreto.texts import _
+from coreto.views.picture.categories import (
+    ALL_KINDS,
+    CATEGORIES,
+    INFERENCES,
+    STATE_EVENT,
+    HeartbeatDetector,
+    category_of,
+)
 from coreto.views.picture.causal_order import History, Hop, Step, causal_order, with_textbook_clocks
 from coreto.views.picture.focus import election_events, entry_events, id_of, publication_indexes, tapped_publications
-from coreto.views.picture.panels import DIAGRAM_TOPICS
-from coreto.views.tapped import category_of_tapped_message, changes_of_coordinator, findings_of
-from coreto.views.why import latest_election
+from coreto.views.picture.windows import (
+    MARGIN_AFTER,
+    MARGIN_BEFORE,
+    NothingToShowError,
+    Window,
+    default_window,
+    whole_window,
+)
+from coreto.views.tapped import findings_of
 
 EVENTS_MAX = 100
 """Default maximum of events in a diagram."""
-
-
 LAST_BLOCKS = (2, 32)
 """A journal on disk is read in blocks. To find its last events, read the last 2 blocks, then the last 32, then all."""
 EVENTS_MIN = 20
 """A diagram with fewer events than this also gets a part of a category that does not fit as a whole."""
+NARROWED_MARGIN = 1.0
+"""Seconds that are read in full around the events in focus."""
+_ALWAYS_SHOWN = ("focus", STATE_EVENT)
+_SNAPSHOT_TYPES = frozenset[type[Event]](Snapshot.__subclasses__())
 
 
 class DiagramFilter(msgspec.Struct, frozen=True):
@@ -116,14 +132,14 @@ def _entry_focus(events: Sequence[Event], filters: DiagramFilter) -> list[Event]
     """Return the events about the entry or the channel that the user asked for; raise `NothingToShowError` if there
     are none."""
     if is_tapped(events):
-        found = [] if filters.entry else tapped_publications(events, filters.channel)
+        focus = [] if filters.entry else tapped_publications(events, filters.channel)
         error_text = _("The capture contains no matching messages.")
     else:
-        found = entry_events(events, {filters.entry} if filters.entry else publication_indexes(events, filters.channel))
+        focus = entry_events(events, {filters.entry} if filters.entry else publication_indexes(events, filters.channel))
         error_text = _("The journal contains no matching messages. Was the cluster started with --journal?")
-    if not found:
+    if not focus:
         raise NothingToShowError(error_text)
-    return found
+    return focus
 
 
 def _drawable_steps(events: Sequence[Event]) -> Iterator[Step]:
@@ -181,7 +197,7 @@ class _EventPicker:
         for position, (event, hop) in enumerate(self._steps()):
             if self._is_shown(event, hop, is_picked=position in picked):
                 shown.append((event, hop))
-            elif position >= first_counted and self._window.contains(event) and not isinstance(event, _INFERENCES):
+            elif position >= first_counted and self._window.contains(event) and not isinstance(event, INFERENCES):
                 _count_by_kind(left_out, event, hop)
         start_time = shown[0][0].time if shown else self._asked_window.since
         changes = state_events(self._events)
@@ -192,22 +208,26 @@ class _EventPicker:
             window=self._asked_window,
             seen_until=_last_receipt_times(self._events),
             by_the_book=self._filters.by_the_book,
-            inferences=tuple(event for event in changes if isinstance(event, _INFERENCES)),
+            inferences=tuple(event for event in changes if isinstance(event, INFERENCES)),
         )
 
     def matching_steps(self) -> Iterator[Step]:
         """Yield every event that the filters allow, with the receipts of its messages."""
-        return ((event, hop) for event, hop, matches in self._judged() if self._is_shown(event, hop, is_picked=matches))
+        return (
+            (event, hop)
+            for event, hop, matches in self._filtered_steps()
+            if self._is_shown(event, hop, is_picked=matches)
+        )
 
     def _pick_latest(self) -> set[int]:
-        matching = (position for position, (_event, _hop, matches) in enumerate(self._judged()) if matches)
+        matching = (position for position, (_event, _hop, matches) in enumerate(self._filtered_steps()) if matches)
         return set(deque(matching, self._asked_window.last))
 
     def _pick_by_priority(self) -> set[int]:
         """Fill the diagram group by group. The focus and the state events are shown even beyond `max_events`."""
         max_events = self._filters.max_events
         groups: dict[str, list[int]] = {group: [] for group in (*_ALWAYS_SHOWN, *CATEGORIES)}
-        for position, (event, _hop, matches) in enumerate(self._judged()):
+        for position, (event, _hop, matches) in enumerate(self._filtered_steps()):
             if matches:
                 group = "focus" if id_of(event) in self._focus_ids else category_of(event)
                 if group in _ALWAYS_SHOWN or len(groups[group]) <= max_events:  # one more shows that it does not fit
@@ -240,9 +260,9 @@ class _EventPicker:
         steps = _drawable_steps(self._events)
         return with_textbook_clocks(steps) if self._filters.by_the_book else steps
 
-    def _judged(self) -> Iterator[tuple[Event, Hop | None, bool]]:
+    def _filtered_steps(self) -> Iterator[tuple[Event, Hop | None, bool]]:
         """Yield each step, and whether the window and the filters allow it."""
-        heartbeats = _HeartbeatDetector()
+        heartbeats = HeartbeatDetector()
         for event, hop in self._steps():
             is_heartbeat = heartbeats.is_heartbeat(event)
             yield event, hop, self._window.contains(event) and self._matches_filter(event, hop, is_heartbeat)
@@ -292,7 +312,7 @@ class _EventPicker:
         if isinstance(event, Traffic):
             kinds = self._filters.kinds
             return "applied" in kinds or "log" in kinds or id_of(event) in self._focus_ids
-        if isinstance(event, _INFERENCES):
+        if isinstance(event, INFERENCES):
             return "members" in self._filters.kinds
         if isinstance(event, PublicationsReceived):
             return "clients" in self._filters.kinds
@@ -327,217 +347,6 @@ class _EventPicker:
                 if set(hop.receivers) != {hop.addressee}:
                     receivers[event.message] = hop.receivers
         return receivers
-
-
-MARGIN_BEFORE = 0.02
-MARGIN_AFTER = 0.05
-"""Seconds shown before the first and after the last event in focus."""
-NARROWED_MARGIN = 1.0
-"""Seconds that are read in full around the events in focus."""
-LAST_EVENTS = 60
-"""Number of events shown by default if there is no election."""
-
-
-AROUND = DIAGRAM_TOPICS
-
-
-class Window(msgspec.Struct, frozen=True):
-    """A time span in Unix seconds, and the reason why it was chosen."""
-
-    since: float
-    until: float
-    caption: str = ""
-    last: int = 0
-    """Show only the latest events, at most this many; all events if 0."""
-    is_election: bool = False
-    """Whether the diagram shows an election."""
-
-    def contains(self, event: Event) -> bool:
-        return self.since <= event.time <= self.until
-
-
-class NothingToShowError(ExplainedError):
-    """Raised if the journal contains no events for the requested picture."""
-
-
-def whole_window(events: Sequence[Event]) -> Window:
-    """Return the time span of all events."""
-    return Window(*time_span(events))
-
-
-def window_around(events: Sequence[Event], topic: str) -> Window:
-    """Return a time span around the latest election (`coordinator`) or the latest kill (`kill`).
-
-    Raise `NothingToShowError` if the journal contains no such event.
-    """
-    events = state_events(events)
-    if topic != "coordinator":
-        return _around_kill(events)
-    return _around_announcement(events) if is_tapped(events) else _around_coordinator(events)
-
-
-def default_window(events: Sequence[Event]) -> Window:
-    """Return the default time span: the latest election, or the latest events if there was no election."""
-    if is_tapped(events):
-        return window_of_last_events(events, LAST_EVENTS)
-    try:
-        return window_around(events, "coordinator")
-    except NothingToShowError:
-        return window_of_last_events(events, LAST_EVENTS)
-
-
-def window_of_last_events(events: Sequence[Event], count: int) -> Window:
-    """Return the time span of the last `count` events."""
-    window = whole_window(events)
-    title = plural(count, N_("the last event"), N_("the last {count} events"))
-    return Window(window.since, window.until, title, last=count)
-
-
-_NO_KILL = N_("According to this journal, no program was killed and none crashed.")
-_NO_ELECTION = N_("The journal contains no election: no server became coordinator during the recording.")
-
-
-def _around_coordinator(events: Sequence[Event]) -> Window:
-    election = latest_election(events)
-    caption = N_("the election of epoch {epoch}")
-    if election is not None and election.is_vacant:
-        end_time = min(event.time for event in election.chain)
-        election = latest_election([event for event in events if event.time < end_time])
-        caption = N_("the election of epoch {epoch}, the last one that had a winner")
-    if election is None:
-        raise NothingToShowError(_(_NO_ELECTION))
-    chain = election.chain or [election.last]
-    first_ack_times = [event.time for event in chain if isinstance(event, ev.FirstAcknowledged)]
-    times = [event.time for event in chain if not first_ack_times or event.time <= first_ack_times[0]]
-    return Window(
-        min(times) - MARGIN_BEFORE, max(times) + MARGIN_AFTER, _(caption, epoch=election.last.epoch), is_election=True
-    )
-
-
-def _around_announcement(events: Sequence[Event]) -> Window:
-    changes = changes_of_coordinator(events)
-    if not changes:
-        raise NothingToShowError(_("No coordinator announcement was seen."))
-    caption = _("the announcement of {name}", name=changes[-1].coordinator)
-    return Window(changes[-1].time - KILL_SECONDS, changes[-1].time + MARGIN_AFTER, caption)
-
-
-def _around_kill(events: Sequence[Event]) -> Window:
-    kills = [event for event in events if _is_kill(event)]
-    if not kills:
-        raise NothingToShowError(_(_NO_KILL))
-    kill = max(kills, key=lambda event: event.time)
-    first_ack_times = [
-        event.time for event in events if event.time >= kill.time and isinstance(event, ev.FirstAcknowledged)
-    ]
-    name = kill.target if isinstance(kill, ev.FaultChanged) else getattr(kill, "name", "")
-    until = min(first_ack_times, default=kill.time + KILL_SECONDS)
-    return Window(
-        kill.time - MARGIN_BEFORE,
-        until + MARGIN_AFTER,
-        _("the crash of {name}", name=name),
-        is_election=not is_tapped(events),
-    )
-
-
-KILL_SECONDS = 3.0
-"""Seconds shown after a kill that no acknowledged write of a new epoch follows, and before a tapped announcement."""
-
-
-def _is_kill(event: Event) -> bool:
-    if isinstance(event, ev.RoleEnded):
-        return event.reason == "crashed"
-    return isinstance(event, ev.FaultChanged) and event.fault == "kill" and event.on
-
-
-CATEGORIES: dict[str, tuple[str, ...]] = {
-    "election": (
-        "call",
-        "call_answer",
-        "prepare",
-        "promise",
-        "refuse",
-        "announcement",
-        "handover_ask",
-        "handover_now",
-        "open",
-        "opened",
-    ),
-    "members": ("hello", "hello_answer", "join", "join_elsewhere", "join_refused", "leave", "rank"),
-    "log": (
-        "append",
-        "ack",
-        "mismatch",
-        "fetch",
-        "entries",
-        "mend_ask",
-        "mend_give",
-        "forward",
-        "result",
-        "applied",
-        "snapshot_ask",
-        "snapshot_part",
-        "snapshot_sent",
-        "snapshot_refused",
-    ),
-    "clients": ("requests", "replies", "work", "answers", "publication"),
-    "other": (),  # in a tapped system
-    "clocks": ("clock_ask", "clock_tell", "clock_adjust"),
-    "heartbeats": ("ready", "heartbeat", "answer", "list", "status", "clock", "ping", "pong", "following"),
-}
-"""Categories of messages, the most important first."""
-STATE_EVENT = "state_event"
-"""The category of all other events."""
-ALL_KINDS = tuple(CATEGORIES)
-_ALWAYS_SHOWN = ("focus", STATE_EVENT)
-_SNAPSHOT_TYPES = frozenset[type[Event]](Snapshot.__subclasses__())
-_CATEGORY_OF = {kind: category for category, kinds in CATEGORIES.items() for kind in kinds}
-_INFERENCES = (ev.HostSeen, ev.Inferred)
-"""Events that say what is known about a tapped system, and not what happened in it."""
-_ROUTINE_EVENTS = (ev.ServerListed, ev.ClockRound, ev.ClockCorrected, ev.JournalFull)
-"""Events in the category `members` or `clocks`. They are shown only with the messages of that category."""
-
-
-def category_of(event: Event) -> str:
-    """Return the category of an event. All appends and acks are in the category `log`, even heartbeats (see
-    `heartbeat_positions`)."""
-    if isinstance(event, Message):
-        return category_of_tapped_message(event) if event.pattern else _CATEGORY_OF.get(event.kind, "clients")
-    if isinstance(event, _INFERENCES):
-        return "members"
-    if isinstance(event, Traffic):
-        return "log"
-    if isinstance(event, ev.PublicationsReceived):
-        return "clients"
-    if isinstance(event, _ROUTINE_EVENTS):
-        return "members" if isinstance(event, ev.ServerListed) else "clocks"
-    return STATE_EVENT
-
-
-class _HeartbeatDetector:
-    """Recognises heartbeats among events in order. Appends without entries are also heartbeats, and so are acks that
-    confirm no new entry."""
-
-    def __init__(self) -> None:
-        self._previous_acks: dict[tuple[type[Event], str, str], tuple[int, int]] = {}
-
-    def is_heartbeat(self, event: Event) -> bool:
-        if not isinstance(event, Message):
-            return False
-        if event.pattern or event.kind not in ("append", "ack"):
-            return category_of(event) == "heartbeats"
-        if event.kind == "append":
-            return not event.first
-        link = (type(event), event.lane, event.peer)
-        previous_ack = self._previous_acks.get(link)
-        self._previous_acks[link] = (event.epoch, event.last)
-        return previous_ack == (event.epoch, event.last)
-
-
-def heartbeat_positions(events: Sequence[Event]) -> set[int]:
-    """Return the indexes of the heartbeats in `events`."""
-    detector = _HeartbeatDetector()
-    return {position for position, event in enumerate(events) if detector.is_heartbeat(event)}
 
 
 def _count_by_kind(counts: Counter[str], event: Event, hop: Hop | None) -> None:

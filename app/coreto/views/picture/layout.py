@@ -26,8 +26,9 @@ from coreto.journal.tapped_events import is_tapped
 from coreto.journal.traffic_events import Message, Received, Sent
 from coreto.texts import N_, _
 from coreto.views.event_descriptions import describe_event, label_of, message_label
+from coreto.views.picture.categories import category_of
 from coreto.views.picture.causal_order import History
-from coreto.views.picture.event_selection import Selection, category_of
+from coreto.views.picture.event_selection import Selection
 from coreto.views.picture.faults import describe_group, faults_of, group_by_command
 from coreto.views.picture.model import Arrow, Band, Cell, Delivery, Dot, ElectionState, Notice, Picture, RoleSpan, Row
 from coreto.views.tapped import hosts_of, inference_legend

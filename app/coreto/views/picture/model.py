@@ -42,7 +42,7 @@ class Dot(msgspec.Struct, frozen=True, rename={"category": "sort"}):
     clock: int
     """The Lamport timestamp of the event, or 0 if it is unknown."""
     category: str
-    """A key of `event_selection.CATEGORIES`, or `state_event`. It chooses the colour."""
+    """A key of `categories.CATEGORIES`, or `state_event`. It chooses the colour."""
     label: tuple[str, ...]
     """The short lines beside the dot; none for the end of a message."""
     sentence: str

@@ -33,7 +33,8 @@ def draw(events: Sequence[Event], kind: DrawingKind, since: float, until: float,
     `last`, a diagram has only that many of the latest events."""
     # Import the code that draws only when it is needed.
     from coreto.views.picture.draw import draw_svg, plot_svg
-    from coreto.views.picture.event_selection import DiagramFilter, Window
+    from coreto.views.picture.event_selection import DiagramFilter
+    from coreto.views.picture.windows import Window
 
     window = Window(since, until, last=last)
     with speaking(lang):
@@ -48,14 +49,9 @@ def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[
     Each picture has its SVG document in both languages, and the time from which the web interface shows it.
     """
     from coreto.views.picture.draw import plot_svg, svg_of
-    from coreto.views.picture.event_selection import (
-        DiagramFilter,
-        NothingToShowError,
-        Window,
-        default_window,
-        select_events,
-    )
+    from coreto.views.picture.event_selection import DiagramFilter, select_events
     from coreto.views.picture.series import Readings
+    from coreto.views.picture.windows import NothingToShowError, Window, default_window
 
     # A diagram sorts a whole list, but only the blocks around its window if the events are stored.
     stored = events if isinstance(events, StoredEvents) else store_events(events)

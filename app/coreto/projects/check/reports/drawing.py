@@ -25,8 +25,9 @@ from coreto.projects.check.system.report import SystemReport, SystemVerdict
 from coreto.texts import _
 from coreto.views.picture.coordinates import place_diagram
 from coreto.views.picture.draw import draw_svg, picture_of
-from coreto.views.picture.event_selection import DiagramFilter, Window
+from coreto.views.picture.event_selection import DiagramFilter
 from coreto.views.picture.svg import write_svg
+from coreto.views.picture.windows import Window
 from coreto.wire.limits import CLOCK_MAX
 from coreto.wire.names import printable
 

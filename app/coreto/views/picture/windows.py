@@ -1,0 +1,126 @@
+"""Chooses the period that a picture shows, its `Window`: an election, a kill, the last events, or all."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import msgspec
+
+from coreto.journal import events as ev
+from coreto.journal.event import Event
+from coreto.journal.events_on_disk import state_events, time_span
+from coreto.journal.tapped_events import is_tapped
+from coreto.texts import N_, ExplainedError, _, plural
+from coreto.views.tapped import changes_of_coordinator
+from coreto.views.why import latest_election
+
+MARGIN_BEFORE = 0.02
+MARGIN_AFTER = 0.05
+"""Seconds shown before the first and after the last event in focus."""
+LAST_EVENTS = 60
+"""Number of events shown by default if there is no election."""
+KILL_SECONDS = 3.0
+"""Seconds shown after a kill that no acknowledged write of a new epoch follows, and before a tapped announcement."""
+_NO_KILL = N_("According to this journal, no program was killed and none crashed.")
+_NO_ELECTION = N_("The journal contains no election: no server became coordinator during the recording.")
+
+
+class Window(msgspec.Struct, frozen=True):
+    """A time span in Unix seconds, and the reason why it was chosen."""
+
+    since: float
+    until: float
+    caption: str = ""
+    last: int = 0
+    """Show only the latest events, at most this many; all events if 0."""
+    is_election: bool = False
+    """Whether the diagram shows an election."""
+
+    def contains(self, event: Event) -> bool:
+        return self.since <= event.time <= self.until
+
+
+class NothingToShowError(ExplainedError):
+    """Raised if the journal contains no events for the requested picture."""
+
+
+def whole_window(events: Sequence[Event]) -> Window:
+    """Return the time span of all events."""
+    return Window(*time_span(events))
+
+
+def window_around(events: Sequence[Event], topic: str) -> Window:
+    """Return a time span around the latest election (`coordinator`) or the latest kill (`kill`).
+
+    Raise `NothingToShowError` if the journal contains no such event.
+    """
+    events = state_events(events)
+    if topic != "coordinator":
+        return _around_kill(events)
+    return _around_announcement(events) if is_tapped(events) else _around_coordinator(events)
+
+
+def default_window(events: Sequence[Event]) -> Window:
+    """Return the default time span: the latest election, or the latest events if there was no election."""
+    if is_tapped(events):
+        return window_of_last_events(events, LAST_EVENTS)
+    try:
+        return window_around(events, "coordinator")
+    except NothingToShowError:
+        return window_of_last_events(events, LAST_EVENTS)
+
+
+def window_of_last_events(events: Sequence[Event], count: int) -> Window:
+    """Return the time span of the last `count` events."""
+    window = whole_window(events)
+    title = plural(count, N_("the last event"), N_("the last {count} events"))
+    return Window(window.since, window.until, title, last=count)
+
+
+def _around_coordinator(events: Sequence[Event]) -> Window:
+    election = latest_election(events)
+    caption = N_("the election of epoch {epoch}")
+    if election is not None and election.is_vacant:
+        end_time = min(event.time for event in election.chain)
+        election = latest_election([event for event in events if event.time < end_time])
+        caption = N_("the election of epoch {epoch}, the last one that had a winner")
+    if election is None:
+        raise NothingToShowError(_(_NO_ELECTION))
+    chain = election.chain or [election.last]
+    first_ack_times = [event.time for event in chain if isinstance(event, ev.FirstAcknowledged)]
+    times = [event.time for event in chain if not first_ack_times or event.time <= first_ack_times[0]]
+    return Window(
+        min(times) - MARGIN_BEFORE, max(times) + MARGIN_AFTER, _(caption, epoch=election.last.epoch), is_election=True
+    )
+
+
+def _around_announcement(events: Sequence[Event]) -> Window:
+    changes = changes_of_coordinator(events)
+    if not changes:
+        raise NothingToShowError(_("No coordinator announcement was seen."))
+    caption = _("the announcement of {name}", name=changes[-1].coordinator)
+    return Window(changes[-1].time - KILL_SECONDS, changes[-1].time + MARGIN_AFTER, caption)
+
+
+def _around_kill(events: Sequence[Event]) -> Window:
+    kills = [event for event in events if _is_kill(event)]
+    if not kills:
+        raise NothingToShowError(_(_NO_KILL))
+    kill = max(kills, key=lambda event: event.time)
+    first_ack_times = [
+        event.time for event in events if event.time >= kill.time and isinstance(event, ev.FirstAcknowledged)
+    ]
+    name = kill.target if isinstance(kill, ev.FaultChanged) else getattr(kill, "name", "")
+    until = min(first_ack_times, default=kill.time + KILL_SECONDS)
+    return Window(
+        kill.time - MARGIN_BEFORE,
+        until + MARGIN_AFTER,
+        _("the crash of {name}", name=name),
+        is_election=not is_tapped(events),
+    )
+
+
+def _is_kill(event: Event) -> bool:
+    if isinstance(event, ev.RoleEnded):
+        return event.reason == "crashed"
+    return isinstance(event, ev.FaultChanged) and event.fault == "kill" and event.on
