@@ -55,31 +55,36 @@ def containing(words: str) -> Selects:
 
 
 def copies_of(folder: Path, index: int) -> Selects:
-    """Select the text at a log index, and its duplicates in the log: the copies that the broker has sent of that
-    request (they have the same key), and the client's retries (they have the same id)."""
+    """Select the text at a log index, and its duplicates in the log."""
     with inspected(folder) as store:
         batch = store.log.batch_at(index)
     entry = batch.entries()[index - batch.first] if batch else None
     if entry is None or not has_text(entry) or not isinstance(entry.body, Command):
         return lambda _command: False
-    original = entry.body
+    original_keys = _duplicate_keys(entry.body)
+    return lambda other: not original_keys.isdisjoint(_duplicate_keys(other))
 
-    def is_copy(other: Command) -> bool:
-        has_same_content = (other.user, other.target, other.text) == (original.user, original.target, original.text)
-        has_same_key = (other.key.session_id, other.key.seq) == (original.key.session_id, original.key.seq)
-        has_same_id = original.id != "" and other.id == original.id
-        return has_same_content and (has_same_key or has_same_id)
 
-    return is_copy
+def _duplicate_keys(command: Command) -> set[tuple[object, ...]]:
+    """Return the values of which a command shares at least one with each duplicate. The copies that the broker has sent
+    of a request have the same key, and the client's retries have the same id."""
+    content = (command.user, command.target, hash(command.text))  # the texts of a whole log may not fit in memory
+    by_key = (content, command.key.session_id, command.key.seq)
+    return {by_key, (content, command.id)} if command.id else {by_key}
 
 
 def selected(folder: Path, selects: Selects) -> Iterator[tuple[int, Command]]:
-    """Yield the selected commands in the log of the server in `folder`, with their indexes."""
+    """Yield the selected commands in the log of the server in `folder`, with their indexes, but without their
+    duplicates: a message that was sent twice is still one message."""
+    seen_keys: set[tuple[object, ...]] = set()
     with inspected(folder) as store:
         for batch in _batches(store):
             for index, entry in enumerate(batch.entries(), batch.first):
                 if isinstance(entry.body, Command) and has_text(entry) and selects(entry.body):
-                    yield index, entry.body
+                    keys = _duplicate_keys(entry.body)
+                    if seen_keys.isdisjoint(keys):
+                        yield index, entry.body
+                    seen_keys |= keys
 
 
 def write_without(source: Path, target: Path, selects: Selects, progress: Progress) -> None:

@@ -88,7 +88,7 @@ def test_erasing_a_user_removes_their_texts_from_every_file_and_keeps_message_po
     assert run("recover", "--new-cluster", "--yes", "--data", data).returncode == 0, "it keeps the old files"
     FileHistory(data / "history").store_string(SECRET)
     assert len(holding(data)) == 7
-    assert json.loads(erase(data, "--user", "bia", "--yes", "--json").stdout)["erased"] == 5
+    assert json.loads(erase(data, "--user", "bia", "--yes", "--json").stdout)["erased"] == 4, "the retry isn't counted"
     assert run("backup", data.parent / "copy", "--data", data).returncode == 0
     assert holding(data.parent) == []
 
@@ -104,7 +104,7 @@ def test_erasing_a_user_removes_their_texts_from_every_file_and_keeps_message_po
 def test_erasing_an_entry_also_erases_its_retry_but_no_other_message(data, original, read_all):
     index = original[1][1][1]
     shown = erase(data, "--entry", str(index), commands="erase\n")
-    assert shown.stderr.count(f"bia → geral: {SECRET}") == 2
+    assert shown.stderr.count(f"bia → geral: {SECRET}") == 1
     assert read_all(data)[0] == [(*row[:3], ERASED) if row[1] == index else row for row in original[1]]
 
 
