@@ -44,7 +44,7 @@ IS_IDLE = """() => document.querySelector(".lesson-card, [data-lesson]")
 SCREEN = """() => {
     const card = document.querySelector(".lesson-card");
     const names = (selector) => [...document.querySelectorAll(selector)].map((one) => one.dataset.server).sort();
-    const { state, tab } = coreto.web;
+    const { state, tab } = coreto.page;
     return card && {
         title: card.ariaLabel, number: Number(card.dataset.card), looks: [...card.classList], text: card.innerText, tab,
         surprise: card.querySelector(".lesson-surprise")?.innerText,

@@ -1,4 +1,4 @@
-// Runs in the page that scripts/measuring/page.py opens. All results are milliseconds.
+// Runs in the page that page.py opens. All results are milliseconds.
 
 const nextPicture = () => new Promise(requestAnimationFrame);
 const p95 = (all) => all.sort((one, other) => one - other)[Math.floor(all.length * 0.95)] ?? 0;

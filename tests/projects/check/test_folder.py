@@ -63,7 +63,7 @@ def submissions(tmp_path):
     return tmp_path / "submissions"
 
 
-@pytest.mark.nightly("checks twelve groups for two minutes; test_hand_ins.py has a small class")
+@pytest.mark.nightly("checks twelve groups for two minutes; test_submissions.py has a small class")
 def test_each_group_gets_its_own_results_and_writes_no_files_outside_its_folder(submissions):
     plan = ClassPlan(
         job=CheckJob("client", Recipe(()), timeout_factor=PATIENCE), setup=SystemSetup(edition=read_edition("2025"))

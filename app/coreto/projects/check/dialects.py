@@ -89,7 +89,7 @@ _FIELD_CONCEPTS = {
     "channel": ("channel", "room"),
     "message": ("text",),
 }
-"""Both tables map Coreto's names to *concepts*: keys of `capture.meaning.words.WORDS`, each a pattern matching the
+"""Both tables map Coreto's names to *concepts*: keys of `tap.meaning.words.WORDS`, each a pattern matching the
 words that students use for one thing. The first match wins."""
 SYNONYMS = {
     "message": ("content", "text", "texto", "conteudo", "mensagem", "msg", "body"),

@@ -7,7 +7,7 @@ The answers come from the program's `check.toml`. If there are none, these are r
     /join <channel>       a command; it is typed with its arguments
 
 A `Goal` is what the checker wants the client to do next. The words by which questions and options are recognised are in
-`capture.meaning.words`, under keys such as "asks for user" and "option write".
+`tap.meaning.words`, under keys such as "asks for user" and "option write".
 """
 
 from __future__ import annotations
