@@ -112,7 +112,8 @@ def test_solution_of_a_class_cannot_delete_the_teachers_file(solution_that_delet
 def test_teachers_task_reads_its_data_file_in_the_sandbox_and_the_neighbours_stay_hidden(tmp_path, monkeypatch):
     require_enclosure()
     monkeypatch.chdir(tmp_path)
-    reading = "assert open('data/words.txt').read() == 'oi'"
+    # The task computes the path of its data, and merely mentions another file.
+    reading = "assert open('data/' + 'words.txt').read() == 'oi'  # not 'data/grades.csv'"
     write_files({"data/words.txt": "oi", "data/grades.csv": "", **TEACHER, "task.py": TEACHER["task.py"] + reading})
     write_files({f"class/{student}/{name}": text for student in ("ana", "bia") for name, text in STUDENT.items()})
     prying = f"import sys\nassert sys.modules['os'].listdir({str(tmp_path / 'data')!r}) == ['words.txt']\n"

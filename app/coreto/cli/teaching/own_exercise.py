@@ -147,7 +147,7 @@ def open_exercise(file: ExerciseFile) -> OwnExercise:
         with WorkerPool(Path("<idle node>"), source, exercise_file=file, helpers=file.library) as pool:
             if pool.passes_first_seeds():
                 say(_("Warning: a node that does nothing passes {file}. Make check_end stricter.", file=file.path))
-            return OwnExercise(file, pool.exercise)
+            return OwnExercise(file._replace(data_files=pool.data_files()), pool.exercise)
     except FailureError as error:
         failure = error.failure
         if isinstance(failure.line, HelperLine):

@@ -7,7 +7,6 @@ never counts against a student.
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Callable
 from dataclasses import FrozenInstanceError
@@ -41,7 +40,6 @@ FORMS = {
 }
 """The names that the file defines, each with an example for error messages. They are public, and never change."""
 SENTENCE_CHARACTERS_MAX = 500
-_QUOTED = re.compile(r"""(?<=["'])[^"'\n]+(?=["'])""")
 
 
 class ExerciseFile(NamedTuple):
@@ -51,17 +49,12 @@ class ExerciseFile(NamedTuple):
     source: str
     library: Helpers = NO_HELPERS
     """The modules that the task imports from its folder. Solutions may import them too."""
+    data_files: tuple[Path, ...] = ()
+    """The files that the task read when it was tried without any student's code. A class's sandbox shows them."""
 
     def with_library(self) -> ExerciseFile:
         """Read the library from the disk."""
         return self._replace(library=find_library(self.path, self.source))
-
-    def data_files(self) -> tuple[Path, ...]:
-        """Return the files that the task or its library may open: those whose path they have in quotes."""
-        sources = [self.source, *(helper.source for helper in self.library.values())]
-        names = {name for source in sources for name in _QUOTED.findall(source)}
-        # Unlike the methods of `Path`, these accept any text, and remove `..` without following links.
-        return tuple(Path(os.path.abspath(name)) for name in names if os.path.isfile(name))  # noqa: PTH100, PTH113
 
     @property
     def sources(self) -> SourceMap:

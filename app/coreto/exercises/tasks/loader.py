@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 import builtins
 import inspect
+import os
 import re
 import sys
 import warnings
@@ -34,6 +35,9 @@ AIMED_RUNS = (draw_strikes,) * 2
 """The aimed runs of each seed, in a level with faults."""
 _PARAMETER_COUNTS = {"requests": 2, "check_report": 2, "check_end": 1}
 _NAME = re.compile(r"\w[\w-]{0,39}")
+
+files_read: set[Path] = set()
+"""The files that the teacher's code has opened for reading in this worker."""
 
 
 def load_exercise(origin: str | ExerciseFile) -> Exercise:
@@ -85,9 +89,16 @@ def _execute(file: ExerciseFile) -> list[ModuleType]:
     return [module, *loader.loaded_helpers]
 
 
-def _open(file: str | int, *arguments: Any, **options: Any) -> object:  # noqa: ANN401 -- those of `open`
+def _open(file: str | Path | int, *arguments: Any, **options: Any) -> object:  # noqa: ANN401 -- those of `open`
     """Let the task read its data by a relative path, although it runs in the solution's scratch folder."""
-    return open(absolute(Path(file)) if isinstance(file, str) else file, *arguments, **options)  # noqa: PTH123
+    if isinstance(file, int):
+        return open(file, *arguments, **options)  # noqa: PTH123
+    # Unlike `Path.resolve`, this removes `..` without following links, whose targets the sandbox may hide.
+    path = Path(os.path.normpath(absolute(Path(file))))
+    stream = path.open(*arguments, **options)
+    if stream.readable():
+        files_read.add(path)
+    return stream
 
 
 def _compile(file: ExerciseFile, path: Path, source: str) -> CodeType:
