@@ -7,8 +7,10 @@ from coreto.projects.check.program_record import (
     CheckerAction,
     Exited,
     ProgramRecord,
+    TypedLine,
     topic_of,
 )
+from coreto.projects.check.programs.client_steps import OTHER_USERS
 from coreto.projects.check.programs.program import last_error
 from coreto.projects.check.rules.screen_rules import is_shown
 from tests.projects.check.broken_clients import (
@@ -40,6 +42,17 @@ def test_whole_publication_printed_as_bytes_is_not_shown(line):
 @pytest.mark.parametrize("rule", BROKEN)
 def test_client_that_breaks_one_rule_fails_only_that_rule(rule):
     assert failures("client", BROKEN[rule]()) == {rule: "wrong"}
+
+
+def test_client_that_swaps_sender_and_recipient_of_a_direct_message_fails():
+    def swap(fields):
+        data = fields["data"]
+        data["src"], data["dst"] = data["dst"], data["src"]
+
+    # The recipient was typed as an answer of its own, as in a client with a menu.
+    typed = [TypedLine(time=0.0, program="client", text=name) for name in OTHER_USERS]
+    swapped = each(GOOD, swap, service="message")
+    assert failures("client", ProgramRecord((*typed, *swapped.entries))) == {"C8": "wrong"}
 
 
 @pytest.mark.parametrize("rule", FRAGILE)

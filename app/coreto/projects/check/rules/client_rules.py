@@ -10,7 +10,7 @@ therefore identifies a process.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from itertools import groupby, pairwise
 
 from coreto.projects.check.dialects import FIELDS, WRITES, outcome_of
@@ -374,6 +374,13 @@ def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
         elif content.service in WRITES and not names:
             sentence = _("The client sent '{service}' before 'login'.", service=content.service)
             yield Violation(sentence, (message,), "service", fix=_(C8.advice))
+        elif content.service == "message" and _is_addressed_backwards(content.data, names):
+            sentence = _(
+                "You logged in as {names}, but put that name in 'dst', and {writer} in 'src'.",
+                names=_name_list(names),
+                writer=printable(name),
+            )
+            yield Violation(sentence, (message,), key, fix=_("put the sender in 'src', and the recipient in 'dst'"))
         # "None" stands for a login without `user`; the client's name is then unknown.
         elif content.service in WRITES and isinstance(name, str) and "None" not in names:
             if name.casefold() in {known_name.casefold() for known_name in (*names, *record.typed_lines(), "")}:
@@ -388,6 +395,14 @@ def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
         raise NotSeenError(refusal)
     if not names:
         raise NotSeenError
+
+
+def _is_addressed_backwards(data: Mapping[str, object], login_names: set[str]) -> bool:
+    """Whether a direct message goes from another user to the one who logged in."""
+    sender, recipient = data.get("src"), data.get("dst")
+    if not (isinstance(sender, str) and isinstance(recipient, str)):  # C2 reports that
+        return False
+    return recipient in login_names and sender.casefold() not in map(str.casefold, login_names)
 
 
 def login_refusal(record: ProgramRecord) -> str:
