@@ -69,6 +69,7 @@ END_REASONS = {
     "killed": N_("it was killed on purpose"),
     "crashed": N_("it crashed"),
     "exited": N_("its process exited"),
+    "disconnected": N_("all its connections closed"),
     "removed": N_("it no longer votes, and its machine has another server"),
     "stays_down": N_("it stopped itself and won't be restarted automatically"),
 }

@@ -320,7 +320,8 @@ class RoleStarted(Event, frozen=True, kw_only=True, tag="role_started"):
 
 class RoleEnded(Event, frozen=True, kw_only=True, tag="role_ended"):
     """Reports that a role stopped. `reason`: killed (on purpose), crashed, exited (a container, with status 0),
-    stays_down (after a restart, the role would only halt again), or removed (a lab does not need this server)."""
+    disconnected (a coordinator in a capture, which doesn't show why), stays_down (after a restart, the role would only
+    halt again), or removed (a lab does not need this server)."""
 
     name: str
     reason: str

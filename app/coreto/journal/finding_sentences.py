@@ -111,6 +111,9 @@ _CAUSES = {
     ("unanswered", "servers_gone"): N_(
         "{host} got no reply to its “{kind}” request: all servers had disconnected from {peer}."
     ),
+    ("not_copied", "shared_address"): N_(
+        "Accepted messages that were not seen to reach every server: {count}. The first is “{text}”."
+    ),
     ("wrong_topic", "spelling"): N_(
         "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic; the publications use “{word}”."
     ),
@@ -303,12 +306,7 @@ _FIXES = {
             "winner on the topic “servers”."
         ),
     ),
-    "not_copied": (
-        N_(
-            "For replication (part 5), send every accepted message to every other server. If they share a database "
-            "instead, the traffic can't show that."
-        ),
-    ),
+    "not_copied": (N_("Send every accepted message to every other server."),),
     "two_coordinators": (N_("Make every server subscribe to the announcements and accept the announced coordinator."),),
     "no_heartbeat": (N_("Make {host} keep sending heartbeats for as long as it runs."),),
     "unheard": (

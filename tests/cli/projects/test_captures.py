@@ -289,6 +289,23 @@ def test_stream_that_is_cut_off_is_summarized_up_to_there(ran, piped):
     assert ran("tap", "-", "--no-page").out.count("The capture is truncated after packet") == 1
 
 
+@pytest.mark.parametrize("election_seconds", [0.01, 3])
+def test_diagram_around_a_kill_finds_the_dead_coordinator_of_a_capture(ran, tmp_path, election_seconds):
+    system = System().chat()
+    system.announce("beta")
+    system.chat(5).kill("beta")
+    system.wire.wait(election_seconds)
+    system.announce("alfa")
+    (tmp_path / "run.pcap").write_bytes(pcap(system.chat(5).wire.packets))
+    assert "the crash of beta" in ran("diagram", str(tmp_path / "run.pcap"), "--around", "kill").out.lower()
+
+
+def test_diagram_around_a_kill_says_what_to_use_if_a_capture_shows_none(capsys, tmp_path):
+    (tmp_path / "run.pcap").write_bytes(pcap(System().chat().wire.packets))
+    assert main(["diagram", str(tmp_path / "run.pcap"), "--around", "kill"]) == 1
+    assert "--from and --to" in capsys.readouterr().err
+
+
 @pytest.mark.parametrize("language", ["en", "pt"])
 def test_commands_for_a_groups_report_work_as_printed(ran, tmp_path, monkeypatch, language):
     page = (Path(__file__).parents[3] / "docs" / language / "report.md").read_text("utf-8")

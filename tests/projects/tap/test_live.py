@@ -61,42 +61,77 @@ def test_programs_that_are_stopped_one_by_one_keep_their_coordinator(tmp_path):
     assert summary_of(system, tmp_path).coordinator == "beta"
 
 
-def test_messages_that_reach_no_other_server_are_reported(tmp_path):
-    summary = summary_of(elected(replicates=False).chat(90), tmp_path)
+def beating(system):
+    """Let 20 s pass, in which the servers only send heartbeats."""
+    for _second in range(20):
+        system.wire.wait(1)
+        for name in system.work:
+            system.ask_reference(name, "heartbeat")
+    return system
+
+
+def summary_on_one_address(system, tmp_path):
+    (tmp_path / "run.pcap").write_bytes(pcap(moved(system.wire.packets, HERE, HERE)))
+    return read_capture(tmp_path / "run.pcap").summary()
+
+
+@pytest.mark.parametrize("read", [summary_of, summary_on_one_address])
+def test_part_4_without_replication_has_no_finding_and_no_copies(tmp_path, read):
+    summary = read(elected(replicates=False).chat(90), tmp_path)
+    assert (codes(summary), summary.examined["copies"]) == ([], 0)
+    assert "Not recognised in the traffic: replicated messages." in summary.unexamined
+
+
+def test_messages_that_a_replicating_system_misses_are_reported(tmp_path):
+    system = elected()
+    system.replicates = False
+    summary = summary_of(system.chat(90), tmp_path)
     assert sorted(codes(summary)) == [("not_copied", "alfa"), ("not_copied", "beta")]
     assert f": {summary.findings[0].count}. The first is “oi”." in summary.findings[0].text
 
 
-@pytest.mark.parametrize(("is_copied", "expected"), [(False, [("not_copied", "beta")]), (True, [])])
-def test_on_a_shared_address_a_message_is_missing_only_if_no_copy_was_seen(tmp_path, is_copied, expected):
+@pytest.mark.parametrize(
+    ("receivers", "killed", "is_reported"),
+    [
+        ((), "", True),
+        (("beta",), "", True),
+        (("beta", "gama"), "", False),
+        (("alfa", "beta"), "", False),  # the tap may have taken a socket of gama for one of alfa
+        (("beta",), "gama", False),
+    ],
+)
+def test_on_one_address_a_message_with_fewer_copies_than_other_servers_is_reported(
+    tmp_path, monkeypatch, receivers, killed, is_reported
+):
+    monkeypatch.setitem(SERVERS, "gama", "172.18.0.77")
     system = elected()
+    if killed:
+        system.kill(killed)
     system.replicates = False
     system.request("ana", "alfa", "publish", "bom dia a todos")
-    if is_copied:  # to a socket that the tap takes for one of alfa's
-        system.listening["alfa"][1].send(b"servers", msgpack.packb({"op": "replicate", "text": "bom dia a todos"}))
-    for _second in range(20):
-        system.wire.wait(1)
-        for name in SERVERS:
-            system.ask_reference(name, "heartbeat")
-    (tmp_path / "run.pcap").write_bytes(pcap(moved(system.wire.packets, HERE, HERE)))
-    found = codes(read_capture(tmp_path / "run.pcap").summary())
-    assert [one for one in found if one[0] == "not_copied"] == expected
+    for name in receivers:
+        system.listening[name][1].send(b"servers", msgpack.packb({"op": "replicate", "text": "bom dia a todos"}))
+    findings = summary_on_one_address(beating(system), tmp_path).findings
+    texts = [finding.text for finding in findings if finding.code == "not_copied"]
+    expected = "Accepted messages that were not seen to reach every server: 1. The first is “bom dia a todos”."
+    assert texts == ([expected] if is_reported else [])
 
 
-def test_late_copy_withdraws_the_finding(tmp_path):
-    system = System()
+@pytest.mark.parametrize(
+    ("read", "finding"), [(summary_of, ("not_copied", "beta")), (summary_on_one_address, ("not_copied",))]
+)
+def test_late_copy_withdraws_the_finding(tmp_path, read, finding):
+    system = System(replicates=True).chat(2)
+    system.replicates = False
     system.request("ana", "alfa", "publish", "bom dia a todos")
-    for _second in range(20):
-        system.wire.wait(1)
-        for name in SERVERS:
-            system.ask_reference(name, "heartbeat")
-    assert codes(summary_of(system, tmp_path)) == [("not_copied", "beta")]
+    assert codes(read(beating(system), tmp_path)) == [finding]
     system.publish("alfa", b"servers", op="replicate", text="bom dia a todos")
-    assert codes(summary_of(system, tmp_path)) == []
+    assert codes(read(system, tmp_path)) == []
 
 
 def test_copies_in_binary_data_are_not_reported_as_missing(tmp_path):
-    system = elected(replicates=False)
+    system = elected()
+    system.replicates = False
     for _round in range(90):
         system.chat(1).publish("alfa", b"servers", op="replicate", entries=zlib.compress(b"oi"))
     assert codes(summary_of(system, tmp_path)) == []

@@ -377,7 +377,8 @@ def test_capture_summary_counts_what_was_examined_and_lists_what_was_not_seen():
     assert [sentence.partition(".")[0] for sentence in summary.unexamined] == [
         "The capture ends with ana waiting for alfa to reply to “list”",
         "There is less than 10 s of traffic, and some mistakes take that long to show up",
-        "Not recognised in the traffic: subscriptions, publications, Lamport timestamps, heartbeats, announcements",
+        "Not recognised in the traffic: subscriptions, publications, Lamport timestamps, heartbeats, announcements, "
+        "replicated messages",
     ]
 
 

@@ -48,15 +48,23 @@ class Post:
     """The routes on which each server has received it."""
     may_have_hidden_copies: bool = False
     """Whether a server has since received binary data, in which a copy could not be recognised."""
+    arrival_count: int = 0
+    """How many messages have brought it to a server, or to a socket that may be a server's, counting the request."""
+    has_common_text: bool = False
+    """Whether another post has the same text, so that a copy may have been counted for the wrong one."""
 
 
 class Posts:
     """Recent posts, and the servers that have received each."""
 
-    def __init__(self, meaning: Meaning, on_accepted: Callable[[Post, float], None]) -> None:
-        """`on_accepted` gets each post that a server has accepted, with the time of the reply."""
+    def __init__(
+        self, meaning: Meaning, on_accepted: Callable[[Post, WireMessage], None], on_copy: Callable[[], None]
+    ) -> None:
+        """`on_accepted` gets each post that a server has accepted, with the reply. `on_copy` is called for each message
+        that shows that the servers replicate."""
         self._meaning = meaning
         self._on_accepted = on_accepted
+        self._on_copy = on_copy
         self._by_id: dict[str, Post] = {}
         self._by_text: dict[str, deque[Post]] = {}
 
@@ -68,7 +76,7 @@ class Posts:
             if self._meaning.is_refusal(hop):
                 return Reading(refused=True)
             if hop.origin is None and hop.request and (post := self._by_id.get(first_hop(hop.request).id)):
-                self._on_accepted(post, hop.time)
+                self._on_accepted(post, hop)
             return None
         text = self._meaning.text(hop)[:TEXT_MAX] if is_request and hop.origin is None else None
         if text is not None:
@@ -76,16 +84,22 @@ class Posts:
         # Some brokers make the copies themselves, in messages that have no known act.
         is_copy = act in ("post", "copy") or (not act and hop.sender.role != "client")
         posts: tuple[str, ...] = ()
-        if self._by_id and hop.receiver.role == "server" and (is_request or is_copy):
-            posts = self._deliver(hop, is_request=is_request)
-        elif self._by_id and hop.receiver.role == "unknown" and is_copy:  # it may be a socket of a server
-            self._deliver(hop, is_request=False)
+        if self._by_id and (is_request or is_copy):
+            if hop.receiver.role == "server":
+                posts = self._deliver(hop, is_request=is_request)
+            elif hop.receiver.role == "unknown":  # it may be a socket of a server
+                self._deliver(hop, is_request=is_request)
+        if posts and _shows_replication(hop, act):
+            self._on_copy()
         return Reading(text=text, posts=posts) if posts or text is not None else None
 
     def _add(self, request: WireMessage, channel: str, text: str) -> None:
         """Begin to follow the post that a client's request publishes. The post has the id of that request."""
         post = self._by_id[request.id] = Post(request.id, channel, text[:TEXT_MAX])
-        self._by_text.setdefault(post.text, deque(maxlen=SAME_TEXT_MAX)).append(post)
+        same_text = self._by_text.setdefault(post.text, deque(maxlen=SAME_TEXT_MAX))
+        if same_text:
+            post.has_common_text = same_text[-1].has_common_text = True
+        same_text.append(post)
         if len(self._by_id) > POSTS_MAX:
             oldest = self._by_id.pop(next(iter(self._by_id)))
             # If it is also the newest post with its text, no followed post has that text any more.
@@ -97,6 +111,7 @@ class Posts:
         not have. `is_request`: the purpose of the message is to publish or to send a direct message."""
         route = f"{hop.pattern} {hop.kind} {hop.port}"
         if own_post := self._by_id.get(first_hop(hop).id):  # the client's own request, perhaps through a broker
+            own_post.arrival_count += 1
             carried_posts = [own_post]
         elif is_request:  # any other request of a client brings no post, even if it has the same text
             carried_posts = []
@@ -119,8 +134,11 @@ class Posts:
             for post in takewhile(lambda post: not post.may_have_hidden_copies, reversed(self._by_id.values())):
                 post.may_have_hidden_copies = True
         for text, count in self._posted_texts(counts).items():
-            # Each step narrows the candidates. The first two are skipped if they would leave none.
             same_text = list(self._by_text[text]) if text else []
+            # Count the arrival even on a known route: two servers' sockets may have been taken for those of one.
+            for post in same_text[-1:]:
+                post.arrival_count += 1
+            # Each step narrows the candidates. The first two are skipped if they would leave none.
             in_named_channel = [
                 post for post in same_text if post.channel in counts or post.channel == hop.topic
             ] or same_text
@@ -140,6 +158,14 @@ class Posts:
             if post.text and any(text.endswith(f" {post.text}") for text in counts):
                 return {post.text: 1}
         return {}
+
+
+def _shows_replication(hop: WireMessage, act: str) -> bool:
+    """Whether a message that brings a post to a server was meant as a copy."""
+    if act in ("publish", "direct"):  # a client's request, unless another server passes it on
+        return hop.sender.role == "server"
+    # Servers may replicate by subscribing to the channels. But on a shared address, the SUB socket may be a client's.
+    return act != "post" or not hop.receiver.addresses
 
 
 def _text_counts(hop: WireMessage) -> dict[str, int]:

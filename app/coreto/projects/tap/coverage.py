@@ -19,6 +19,7 @@ EXAMINED = {
     "stamps": N_("Lamport timestamps"),
     "heartbeats": N_("heartbeats"),
     "announcements": N_("announcements"),
+    "copies": N_("replicated messages"),
 }
 NAMES_SHOWN = 5
 
@@ -33,6 +34,7 @@ def count_examined(watchers: Watchers, stamps: int, announcements: int) -> dict[
         "stamps": stamps,
         "heartbeats": watchers.heartbeats,
         "announcements": announcements,
+        "copies": watchers.replicas.copy_count,
     }
 
 

@@ -106,7 +106,7 @@ class Tap:
         self._sources: dict[Hashable, PacketReader] = {}
         self._findings = Findings(self._on_finding)
         self._watchers = Watchers(self._findings, self._hosts, self._has_unread, self.meaning)
-        self._posts = Posts(self.meaning, self._watchers.replicas.on_accepted)
+        self._posts = Posts(self.meaning, self._watchers.replicas.on_accepted, self._watchers.replicas.on_copy)
         self._is_preview = layout is not None
         self._dead_coordinators: set[Host] = set()
         """In a capture: the coordinators whose end the journal has, and that have not come back."""
@@ -342,6 +342,7 @@ class Tap:
                 self._watchers.on_lower_stamp("clock_ignored", message, read_before.stamp, stamp)
 
     def _on_election_topic(self, message: WireMessage) -> None:
+        self._note_dead_coordinator(message.time)  # an election may take less time than there is between two checks
         if (announcement := self._watchers.coordinators.on_election_topic(message)) is None:
             return
         event = CoordinatorNamed(
@@ -384,15 +385,21 @@ class Tap:
             self._connections.unanswered.values(),
             is_over=self._is_over,
         )
-        dead_host = None if self._hosts.is_live else self._watchers.coordinators.dead_coordinator(now)
-        if dead_host and dead_host not in self._dead_coordinators:
-            # No engine reports the exit here, and without this event the web interface would go on naming it.
-            self._dead_coordinators.add(dead_host)
-            self._write_event(RoleEnded(role=OUTSIDE, name=dead_host.name, reason="exited"), OUTSIDE, dead_host.ended)
+        self._note_dead_coordinator(now)
         if self._journal:
             self._journal.guess("lamport", self._lamport.field or "", self._lamport_reason(), now)
             reason = "corrected" if self._corrections.format else "decoded"
             self._journal.guess("format", ", ".join(sorted(self._formats.names)), reason, now)
+
+    def _note_dead_coordinator(self, now: float) -> None:
+        """In a capture, write the end of the coordinator to the journal. No container engine reports it there, and
+        without the event, the web interface would go on naming the dead server, and a diagram could not find it."""
+        if self._hosts.is_live:
+            return
+        host = self._watchers.coordinators.dead_coordinator(now)
+        if host and host not in self._dead_coordinators:
+            self._dead_coordinators.add(host)
+            self._write_event(RoleEnded(role=OUTSIDE, name=host.name, reason="disconnected"), OUTSIDE, host.ended)
 
     def _update_roles(self, time: float) -> None:
         if self._hosts.is_stale:

@@ -22,6 +22,9 @@ LAST_EVENTS = 60
 KILL_SECONDS = 3.0
 """Seconds shown after a kill that no acknowledged write of a new epoch follows, and before a tapped announcement."""
 _NO_KILL = N_("According to this journal, no program was killed and none crashed.")
+_NO_TAPPED_KILL = N_(
+    "No kill or crash was recorded; a capture records only the coordinator's. Choose a period with --from and --to."
+)
 _NO_ELECTION = N_("The journal contains no election: no server became coordinator during the recording.")
 
 
@@ -105,7 +108,7 @@ def _around_announcement(events: Sequence[Event]) -> Window:
 def _around_kill(events: Sequence[Event]) -> Window:
     kills = [event for event in events if _is_kill(event)]
     if not kills:
-        raise NothingToShowError(_(_NO_KILL))
+        raise NothingToShowError(_(_NO_TAPPED_KILL if is_tapped(events) else _NO_KILL))
     kill = max(kills, key=lambda event: event.time)
     first_ack_times = [
         event.time for event in events if event.time >= kill.time and isinstance(event, ev.FirstAcknowledged)
@@ -122,5 +125,5 @@ def _around_kill(events: Sequence[Event]) -> Window:
 
 def _is_kill(event: Event) -> bool:
     if isinstance(event, ev.RoleEnded):
-        return event.reason == "crashed"
+        return event.reason in ("crashed", "disconnected")
     return isinstance(event, ev.FaultChanged) and event.fault == "kill" and event.on

@@ -110,6 +110,7 @@ class Watchers:
         self.connecting.on_closed(direction)
         self.programs.on_closed(direction, now)
         self.publishing.on_closed(direction, now)
+        self.replicas.on_closed(direction.stream.number)
 
     def on_subscription(self, message: WireMessage, direction: Direction) -> None:
         self.subscriptions += message.kind == "subscribe" and message.sender.role != "proxy"

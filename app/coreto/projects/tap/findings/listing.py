@@ -79,7 +79,7 @@ class Key(NamedTuple):
     code: str
     """One of `ORDER`."""
     hosts: tuple[Host, ...]
-    """The `host` of its sentence, and its `peer` if it has one."""
+    """The `host` of its sentence, and its `peer` if it has one. Empty if the hosts are unknown."""
     detail: str = ""
     """What else sets it apart, such as a port or a topic."""
 
