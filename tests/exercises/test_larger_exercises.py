@@ -53,10 +53,10 @@ def runs_of(search, seeds):
 
 @pytest.mark.parametrize("language", LANGUAGES)
 @pytest.mark.parametrize("name", EXAMPLES)
-def test_example_exercise_appears_in_the_manual_and_accepts_a_correct_solution(name, language):
+def test_example_exercise_is_linked_from_the_manual_and_accepts_a_correct_solution(name, language):
     folder = ROOT / "docs" / language / "exercises"
     task = (folder / f"{name}.py").read_text("utf-8")
-    assert task in (folder / "larger-exercises.md").read_text("utf-8")
+    assert f"]({name}.py)" in (folder / "larger-exercises.md").read_text("utf-8")
     search = task_search(SOLUTIONS[name], task)
     for level in range(1, len(search.exercise.levels) + 1):
         assert [search.test_seed(level, seed) for seed in range(repetitions(4))] == [None] * repetitions(4)
