@@ -123,7 +123,7 @@ def test_request_is_not_sent_after_its_timeout(context):
     with Client(address, context=context, settings=QUICK) as client:
         with bound_socket(context, zmq.ROUTER, [address], "--frontend") as socket, ThreadPoolExecutor(1) as executor:
             first = executor.submit(client.users)
-            Broker(socket).answer(Broker(socket).next()[0], users=[])
+            Broker(socket).answer(Broker(socket).next()[0], users=[], epoch_id=7)
             assert first.result(SECONDS) == []
         with pytest.raises(TimedOutError, match="may still take effect or already have"):
             client.publish("ana", "geral", "late")
@@ -160,6 +160,32 @@ def test_write_that_gets_no_answer_is_repeated_with_the_same_id(broker, asking):
     assert (service, again["id"], again["user"]) == ("login", lost["id"], "ana")
     broker.answer(route, status="sucesso", index=1)
     assert result.result(SECONDS)["status"] == "sucesso"
+
+
+def test_first_write_that_gets_no_answer_is_repeated_once_a_read_has_found_coretos_servers(broker, asking):
+    result = asking("publish", user="ana", channel="geral", message="oi")
+    _, _, lost = broker.next()
+    route, service, _ = broker.next()
+    assert service == "users"
+    broker.answer(route, status="sucesso", users=[], epoch_id=7)
+    route, service, again = broker.next()
+    assert (service, again["id"]) == ("publish", lost["id"])
+    broker.answer(route, status="sucesso", index=1)
+    assert result.result(SECONDS)["index"] == 1
+
+
+def test_first_write_that_a_students_server_does_not_answer_is_neither_repeated_nor_called_safe_to_repeat(
+    broker, context
+):
+    with Client(INSIDE, context=context, settings=QUICK) as client, ThreadPoolExecutor(1) as executor:
+        result = executor.submit(client.publish, "ana", "geral", "oi")
+        assert broker.next()[1] == "publish"
+        route, service, _ = broker.next()
+        assert service == "users"
+        broker.answer(route, users=[])
+        with pytest.raises(TimedOutError, match="check before you try again"):
+            result.result(SECONDS)
+        assert not broker.has_next
 
 
 def test_write_with_an_unknown_outcome_is_repeated_and_never_reported_as_failed(broker, asking):

@@ -161,7 +161,9 @@ def test_write_is_repeated_only_if_the_servers_deduplicate(has_coreto_servers, c
         session.on_answer(attempt.token, failure(code), NOW)
     session.on_disconnected(NOW)
     session.tick(NOW + DEFAULTS.client_attempt)
-    assert [attempt.service for attempt in session.take()] == ["publish"] * is_repeated + ["login"]
+    asks_whose_servers = has_coreto_servers is None and not is_repeated
+    services = ["publish"] * is_repeated + ["users"] * asks_whose_servers + ["login"]
+    assert [attempt.service for attempt in session.take()] == services
 
 
 def test_answer_to_a_finished_request_is_ignored(session):
@@ -287,7 +289,7 @@ def test_client_session_sends_a_request_and_completes_it_with_the_reply(session)
     (attempt,) = session.take()
     assert (attempt.service, session.deadline()) == ("publish", NOW + DEFAULTS.client_attempt)
     session.on_answer(attempt.token, OK, NOW)
-    assert session.ended() == [RequestResult(number, "ok", OK)]
+    assert session.ended() == [RequestResult(number, "publish", "ok", OK)]
 
 
 @pytest.mark.parametrize(("way", "level"), [({}, None), ({"is_direct": True}, "linear")])
