@@ -73,8 +73,8 @@ def test_channel_opens_at_the_first_of_many_unread_messages_and_counts_fall_whil
 
 def test_links_keep_their_whole_address_across_the_fold_and_end_before_the_sentences_bracket(browser, room):
     address, client = room
-    wiki, local = "https://en.wikipedia.org/wiki/Raft_(algorithm)", "http://lab-01:5580/phone#k=a_b"
-    long = "https://example.org/" + "a" * 200
+    wiki, local = "https://en.wikipedia.org/wiki/Raft_(algorithm)", "http://lab-01.chat_web_1:5580/phone#k=a_b"
+    long = "https://ana@example.org/" + "a" * 200
     with windows(browser) as window:
         bia = window(address).enter("bia")
         write(client, [f"({wiki}), {local}. ftp://example.org a@example.org (#geral)"])

@@ -10,7 +10,11 @@ const INVISIBLE = /(\p{Cf}+)/u; // these can reverse what a link seems to say, s
 const CHANNEL = /(#[^\s#]+)/;
 const CLOSING_PUNCTUATION = /[.,;:!?'"…”’»›)\]}]$/;
 
-const linkify = new LinkifyIt({ fuzzyEmail: false }).add("ftp:", null).add("mailto:", null).add("//", null);
+// Without `urlAuth`, `https://ana@github.com/chat.git` would link to `https://ana`.
+const linkify = new LinkifyIt({ fuzzyEmail: false, urlAuth: true })
+  .add("ftp:", null)
+  .add("mailto:", null)
+  .add("//", null);
 
 /** Only http and https addresses, and channels that exist, become links. @param {string} text @param {string[]} channels @returns {Part[]} */
 export function partsOf(text, channels) {
@@ -24,8 +28,10 @@ export function partsOf(text, channels) {
 function withLinks(prose, channels) {
   const parts = [];
   let end = 0;
-  for (const { index, lastIndex, raw } of linkify.match(prose) ?? []) {
-    parts.push(...withChannels(prose.slice(end, index), channels), { text: raw, address: raw });
+  // linkify-it refuses a host with an underscore, such as Compose's `chat_web_1`, so it gets a letter in that place.
+  for (const { index, lastIndex } of linkify.match(prose.replaceAll("_", "x")) ?? []) {
+    const address = prose.slice(index, lastIndex);
+    parts.push(...withChannels(prose.slice(end, index), channels), { text: address, address });
     end = lastIndex;
   }
   return [...parts, ...withChannels(prose.slice(end), channels)];
