@@ -189,12 +189,20 @@ class TerminalPrompt:
                     for job in background_tasks:
                         job.cancel()
             finally:  # also if the program is stopped, which must not wait for a reply
-                # After /plain, line mode goes on with the same connection.
-                if self.leave_result is None or self.leave_result.follow != "plain":
+                if not self._continues_in_line_mode:  # which goes on with the same connection
                     self._session.chat.cancel_background()
                     self._session.chat.give_up(for_good=True)
                 self._queues.close()
         self._paint()
+        # This comes last, because a direct message may arrive while the prompt is closing.
+        if has_students_code(self._session) and not self._continues_in_line_mode:
+            self._clear_private_text(erases_screen=True)
+            self._write_sentences("", _("The screen was cleared, so that nobody else can read your direct messages."))
+
+    @property
+    def _continues_in_line_mode(self) -> bool:
+        """Whether the user has left this prompt with /plain."""
+        return self.leave_result is not None and self.leave_result.follow == "plain"
 
     # Reading.
 
@@ -308,8 +316,6 @@ class TerminalPrompt:
             self._write_sentences("error", *unsent_warnings(line, outcome))
             self._write(paint_error(outcome, self._columns()))
             return
-        if isinstance(outcome, Leave) and has_students_code(self._session):
-            self._clear_private_text(erases_screen=True)  # the next student must not see the direct messages
         self._write(self._lines_of(for_person(outcome)))
         if isinstance(outcome, Leave):
             self.leave_result = outcome

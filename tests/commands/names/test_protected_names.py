@@ -23,7 +23,6 @@ from coreto.output.render import render
 from coreto.wire.name_codes import code_in, new_code
 from tests.commands.fake_screen import Person, Screen, wait_for
 from tests.support.running import plan, running
-from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
@@ -109,8 +108,10 @@ def test_quitting_clears_a_students_private_messages_from_the_screen(prof, termi
     answer(prof, "/join @ana", "Messages to ana are private.")
     prof.types("nota 9\r")
     ana.sees("nota 9")
+    ana.session.stop_syncing = lambda: ana.session.notices.add("nota 8")  # news that arrives while the prompt closes
     ana.types("/quit\r")
-    wait_until(lambda: "nota 9" not in ana.screen.text(), "the screen is cleared")
+    ana.leaves()
+    assert ana.screen.text().strip() == "The screen was cleared, so that nobody else can read your direct messages."
 
 
 def test_teacher_can_mute_an_author_issue_a_name_code_and_unprotect_a_name(prof, terminal):
