@@ -58,6 +58,13 @@ QPP   msg rui oi | yes | dois
 ..G   /jion grupo | /join grupo | oi
 ..P   /jion grupo | /join geral | oi
 ..Q   /jion @bia | /message nobody oi | segredo
+.Q    /message nobody minha nota | foi 3
+DQ    /message bia minha nota | foi 3
+D.Q   /msg Bia minha nota | /who | foi 3
+DQPP  /message bia chego ja | bom dia turma | yes | tudo bem?
+D.P   /message bia chego ja | /join geral | bom dia turma
+.DD   /join @bia | /message Bia minha nota | foi 3
+..Q   /join @Rui Lima | /message nobody minha nota | foi 3
 .GQ   /jion @bia | /publish grupo oi | segredo
 ..Q   /jion @bia | /stop s1 | segredo
 .Q    /stop S1 | maiusculas

@@ -100,7 +100,7 @@ class ChatSession:
         self.closed_conversation = ""
         """The conversation that Coreto had to close, until the user opens one."""
         self.is_destination_in_doubt = False
-        """Whether a line that was not run may have been meant to choose a conversation (see `destination_doubt`)."""
+        """Whether the next text may be meant for another conversation than the open one (see `destination_doubt`)."""
         self.known_names = KnownNames()
         self.known_names_lock = threading.Lock()
         """Held while `known_names` is replaced: commands and the regular check change it from different threads."""

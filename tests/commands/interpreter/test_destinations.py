@@ -185,7 +185,14 @@ def test_command_word_that_is_typed_twice_in_line_mode_is_sent(ana, chat):
     assert [outcome_of(ana, chat, "ajuda") for _time in range(2)] == ["Q", "P"]
 
 
-@pytest.mark.parametrize("name", ["nobody", "biaa"])
-def test_text_after_a_direct_message_to_an_unknown_name_is_held(ana, chat, name):
-    enter(ana, f"/message {name} minha nota")
-    assert "was not sent" in execute(ana, "foi 3").text
+def test_text_after_a_direct_message_that_failed_or_was_cancelled_is_held(ana, chat):
+    chat.people.append("Rui")
+    assert enter(ana, "/message Rui Lima minha nota", "no", "foi 3").text.startswith("'foi 3' was not sent")
+    enter(ana, "/join geral")
+    chat.failure = UnreachableError("Nobody answers.", "silence")
+    assert enter(ana, "/message bia minha nota", "foi 3").text.startswith("'foi 3' was not sent")
+
+
+def test_script_writes_on_after_a_direct_message(ana, chat):
+    ana.mode = Mode.SCRIPT
+    assert [outcome_of(ana, chat, line) for line in ("/message bia oi", "bom dia")] == [*"DP"]

@@ -78,6 +78,12 @@ await test("a /message goes out during a hold, and doesn't end it", async () => 
   same(talk.notice, "");
 });
 
+await test("a /message holds the next text, unless it went to the open chat", async () => {
+  const { server, type } = await openTab();
+  await type("/message bia one", "held", "/join @bia", "/message Bia two", "three", "/message ana four", "held too");
+  same(server.stored, ["@bia: one", "@bia: two", "@bia: three", "@ana: four"]);
+});
+
 await test("a missing slash holds that line and the next", async () => {
   for (const [line, isHeld] of [
     ["msg rui oi", true],
@@ -206,7 +212,7 @@ await test("an error about a name with spaces closes the chat if the line chose 
     await type(line);
     same(
       [talk.destination, talk.doubt, talk.notice],
-      [destination, null, destination === "lab" ? "" : answer.error],
+      [destination, line.startsWith("/message") ? {} : null, destination === "lab" ? "" : answer.error],
       line,
     );
   }
@@ -312,7 +318,7 @@ await test("/resume overtakes a stuck /message, but text does not", async () => 
   const { server, type } = await openTab();
   const release = server.hold("readings");
   browser.timers = [];
-  await type("/message bia oi", "/me waves", "my resume", "/resume s1");
+  await type("/message bia oi", "/join geral", "/me waves", "my resume", "/resume s1");
   browser.timers.forEach((run) => run());
   await settle();
   same([server.log, server.stored], [["run /resume s1"], []]);

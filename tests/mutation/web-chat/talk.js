@@ -215,6 +215,17 @@ await test("a missed deletion or rename is noticed, even behind a namesake", asy
   same(talk.destination, "other");
 });
 
+await test("a read position follows a rename that was missed while offline", async () => {
+  const { talk, server } = await openTab();
+  talk.conversations.read("lab", 12);
+  delete server.created.lab;
+  server.joined = ["geral", "other"];
+  server.answers.names = { renamed: { lab: "other" } };
+  await talk.sync();
+  await talk.sync();
+  same([server.log, talk.conversations.all.get("other").read], [["mark ana other null 12"], 12]);
+});
+
 await test("a known conversation opens at once, also during an outage", async () => {
   const { talk, server } = await openTab();
   server.answers = { send: OUTAGE, mark: OUTAGE, history: OUTAGE };

@@ -37,7 +37,6 @@ IS_READY = f"{IS_IDLE} && document.querySelector('{EDITOR}:enabled')"
 
 class Phone:
     is_projected = False
-    holds_after_unknown_receiver = False
     starts_afresh = False
     outage_stops_servers = False
 

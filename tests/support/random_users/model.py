@@ -40,7 +40,7 @@ HOLDING_SLIPS = ("typo", "bare", "slash")
 NEWS_SECONDS = 15
 """Maximum wait for a screen to show what somebody else has done."""
 TYPOS = {"command": "/history nowhere x y", "receiver": "/message nobody hello"}
-"""Mistakes that choose nothing."""
+"""Mistakes that open no conversation."""
 
 
 class View(NamedTuple):
@@ -77,7 +77,7 @@ class Lesson:
         self.user = self.code = ""
         self.chosen = None
         self.held_in = None
-        """The conversation that stays open while text is held after a slip."""
+        """The conversation that stays open while text is held after a slip or a /message."""
         self.is_open = False
         """Whether the chosen conversation must accept text."""
         self.is_online = True
@@ -130,8 +130,8 @@ class Lesson:
 
     def typo(self, kind):
         self._command(TYPOS[kind])
-        # Text still belongs to the chosen conversation, but needs a yes.
-        self.is_open &= not (kind == "receiver" and self.device.holds_after_unknown_receiver)
+        if kind == "receiver":
+            self._addressed_other_person()
 
     # The user writes.
 
@@ -168,6 +168,8 @@ class Lesson:
     def message(self):
         marker = self._marker("@bia")
         self._command(f"/message Bia {marker}")
+        if self.chosen != "@bia":
+            self._addressed_other_person()
         self.unseen -= set(self.arrivals["@bia"])  # at the prompt, a reply marks them as read
         self._expect_stored(marker, must=True)
 
@@ -324,7 +326,7 @@ class Lesson:
         for conversation, markers in self._stored().items():
             for marker in markers:
                 meant = self.meant[marker]
-                is_for_person = meant in ("@bia", None)  # None: typed after a slip
+                is_for_person = meant in ("@bia", None)  # None: typed after a slip or a /message
                 require(conversation == "@bia" or not is_for_person, "private", f"{marker} is in {conversation}")
                 require(meant == conversation, "destination", f"{marker} was meant for {meant}, not {conversation}")
                 require(markers.count(marker) == 1, "destination", f"{marker} is stored twice")
@@ -364,6 +366,10 @@ class Lesson:
     def _chose(self, conversation):
         self.chosen, self.held_in, self.is_open = conversation, None, True
         self.unseen -= set(self.arrivals[conversation])
+
+    def _addressed_other_person(self):
+        """The next text may be for that person too, so it must not be stored in the open conversation."""
+        self.chosen, self.held_in, self.is_open = None, self.chosen or self.held_in, False
 
     def _arrive(self, conversation, marker):
         self.arrivals[conversation].append(marker)

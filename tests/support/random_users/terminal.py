@@ -26,7 +26,6 @@ LOGOUT_SECONDS = 6
 
 class Terminal:
     is_projected = False
-    holds_after_unknown_receiver = True
     starts_afresh = True
     outage_stops_servers = True
 

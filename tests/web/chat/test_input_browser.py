@@ -108,7 +108,9 @@ def test_typos_do_not_publish_private_text(browser, room):
 
         leo.type("/msg vea oi")
         expect(notice).to_be_visible()
-        leo.say("after a refused message")
+        leo.type("secret after a refused message")
+        expect(dialog).to_contain_text("still in # geral")
+        leo.tap("Close")
 
         editor.fill("/msg Eva a")
         for key in ("Alt+Enter", "b", "Control+Enter", "c", "Enter"):

@@ -261,10 +261,10 @@ def _message(session: ChatSession, user: str, text: str) -> Sent:
 def _send_direct(session: ChatSession, user: str, text: str, *, warn: bool) -> Sent:
     sender = session.require_user()
     sent = _send(session, user, text, lambda: session.chat.message(sender, user, text, warn=warn), direct=True)
-    if not sent.message.private and session.open_conversation != f"@{user}":
-        privacy_notice = privacy_of(session, user)
-        if privacy_notice:
-            session.notices.add(privacy_notice)
+    if session.open_conversation == f"@{user}":
+        session.is_destination_in_doubt = False  # a line that continues this message reaches the same person
+    elif not sent.message.private and (privacy_notice := privacy_of(session, user)):
+        session.notices.add(privacy_notice)
     session.unread_counts.mark_read(f"@{user}")
     session.remember(users=[user])
     return sent

@@ -54,13 +54,16 @@ Outcome = TypeVar("Outcome")
 
 def execute(session: ChatSession, line: str) -> Result:
     """Execute a line and return the result; raise one of `FAILURES` if it fails."""
+    # The next line may continue a direct message, or answer "Did you mean …?" if its recipient was mistyped.
+    if session.is_at_terminal and command_of(line) is BY_NAME["message"]:
+        session.is_destination_in_doubt = True
     try:
         return _execute(session, line)
     except FAILURES as error:
         if isinstance(error, ClientError) and error.code in OUTAGES and session.chat.may_need_json:
             advice = _("If your server reads only JSON, restart it and run this chat with --encoding json.")
             error.args = (usable_advice(f"{error} {advice}", str(error)),)
-        if session.is_at_terminal and (command_of(line) is None or _has_missed_recipient(line, error)):
+        if session.is_at_terminal and command_of(line) is None:
             session.is_destination_in_doubt = True
         elif (place := session.open_conversation) and _has_failed_to_open(session, line, error):
             session.close_conversation()
@@ -68,12 +71,6 @@ def execute(session: ChatSession, line: str) -> Result:
                 advice = _("No chat is open now. To go back, type /join {place}.", place=place)
                 error.args = (f"{error}\n{advice}",)  # its type and its codes decide how it is reported
         raise
-
-
-def _has_missed_recipient(line: str, error: Exception) -> bool:
-    """After a direct message to a mistyped name, the next line may continue it, or answer "Did you mean …?"."""
-    is_message = command_of(line) is BY_NAME["message"] and not tries_to_open(line)
-    return is_message and isinstance(error, ClientError) and error.rule == "user_unknown"
 
 
 def _has_failed_to_open(session: ChatSession, line: str, error: Exception) -> bool:

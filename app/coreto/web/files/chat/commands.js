@@ -52,7 +52,11 @@ const IN_BROWSER = {
   "": (talk, { text }, place) => void talk.write(place, text),
   me: (talk, { text }, place) => void talk.write(place, `* ${talk.user} ${text}`),
   publish: (talk, { channel, text }) => writeElsewhere(talk, channel, text),
-  message: (talk, { user, text }) => writeElsewhere(talk, `@${user}`, text),
+  message: (talk, { user, text }) => {
+    // A line that continues this message reaches the same person.
+    if (talk.destination === `@${user}`) talk.change({ doubt: null });
+    return writeElsewhere(talk, `@${user}`, text);
+  },
   login: (talk, { user }) => switchUser(talk, user),
   protect: (talk) => show(talk, { kind: "name" }),
   logout: (talk) => talk.logOut(),
@@ -101,6 +105,7 @@ export async function runLine(talk, place, line, waits = false, touches = talk.i
   const mayHaveSpacedName = command === "message" || BEGINS_WITH_PERSON.test(line);
   const spaced = mayHaveSpacedName && !parsed.code ? await talk.ask("readings", { line }) : {};
   if (talk.user !== user) return false;
+  if (command === "message" && !isOverridden()) talk.change({ doubt: {} }); // the next line may continue it
   if (spaced.readings?.length) {
     const isMoot = CHOOSING.includes(spaced.readings[0].command) && isOverridden();
     return isMoot || runReading(talk, place, spaced);

@@ -48,7 +48,7 @@ export class Talk {
   concealed = "";
   /** The attempt to open `place`, while the servers have yet to confirm it. @type {object | null} */
   opening = null;
-  /** Set while text is held back, because a line that failed may have been meant to choose a conversation. @type {object | null} */
+  /** Set while text is held back, because it may be meant for another conversation than the open one. @type {object | null} */
   doubt = keptInTab("doubt") ? {} : null;
   inputs = new InputQueue();
   /** Whether the editor should take the focus when it is drawn next. */
@@ -390,8 +390,11 @@ export class Talk {
     const { unstored } = this.conversations;
     for (const [place, read] of [...unstored]) {
       // A direct chat that was read stays in the list.
-      const { code } = await this.ask("mark", { place, read, joined: isDirect(place) && !this.conversations.all.get(place)?.joined ? true : null });
+      const { code, rule } = await this.ask("mark", { place, read, joined: isDirect(place) && !this.conversations.all.get(place)?.joined ? true : null });
       if (PASSING.includes(code)) return;
+      // The channel may have been renamed while this tab was offline. The next sync sends its position under the new name.
+      const newName = rule === "channel_unknown" && (await this.#newNameOf(place));
+      if (newName) this.renamed(place, newName);
       if (unstored.get(place) === read) unstored.delete(place);
     }
   }
