@@ -14,8 +14,8 @@ import pytest
 
 from coreto.exercises.catalogue import EXERCISES
 from coreto.exercises.engine.simulation import simulate
-from coreto.exercises.explaining.causes import loop_of
-from coreto.exercises.explaining.counterexample import ACTIONS_MAX, notes, relevant_steps, tell
+from coreto.exercises.explaining.causes import loop_of, relevant_steps
+from coreto.exercises.explaining.counterexample import ACTIONS_MAX, describe_steps, notes
 from coreto.exercises.explaining.differences import edits as statements_for
 from coreto.exercises.explaining.drawing import LANE_WIDTH, MARGIN, draw
 from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition, Schedule
@@ -133,7 +133,7 @@ class Truth:
         self.shown = relevant_steps(self.run)
         self.loop = loop_of(self.run)
         self.round = self.loop.round if self.loop else []
-        self.told = tell(self.run, len(self.nodes))
+        self.told = describe_steps(self.run, len(self.nodes))
 
     def before(self, step):
         return self.run.steps[: self.run.steps.index(step)]

@@ -9,7 +9,7 @@ import pytest
 from coreto import assert_passes
 from coreto.cli.parser import parse
 from coreto.cli.teaching.simulate import run_simulate
-from coreto.exercises.explaining.counterexample import ToldStep
+from coreto.exercises.explaining.counterexample import DescribedStep
 from coreto.exercises.explaining.digest import Digest, needs_digest
 from coreto.exercises.explaining.drawing import LISTED_ROWS_MAX, draw_list
 from coreto.exercises.explaining.explanation import Explanation
@@ -142,12 +142,12 @@ def test_failure_summary_lists_all_decisive_steps_and_omits_guessed_source_lines
     explanation = Explanation(Path("chat.py"), source, failed.failure, failed)
     text = Digest(explanation).text(80)
     listed = set(map(int, re.findall(r"^[! ] *(\d+) +\d+\.\d{3}", text, re.MULTILINE)))
-    assert listed >= {event.number for event in explanation.story if event.is_decisive and event.number}
+    assert listed >= {event.number for event in explanation.summary if event.is_decisive and event.number}
     assert "chat.py:" not in text
 
 
 def test_step_with_many_actions_is_abridged_to_its_first_and_last_ones():
-    step = ToldStep(1, 0, "timer", 1, "fires", None, None, {}, [f"action {n}" for n in range(40)], [], True, [])
+    step = DescribedStep(1, 0, "timer", 1, "fires", None, None, {}, [f"action {n}" for n in range(40)], [], True, [])
     rows = [row.strip() for row in draw_list([step], 80)]
     assert len(rows) == LISTED_ROWS_MAX
     assert {"action 0", "⋮", "action 39"} <= set(rows)

@@ -10,8 +10,8 @@ import pytest
 from coreto.cli.teaching.own_exercise import OwnExercise
 from coreto.exercises.catalogue import FAULT_NAMES
 from coreto.exercises.engine.simulation import simulate
-from coreto.exercises.explaining.counterexample import tell, tell_story
-from coreto.exercises.explaining.story import story_of
+from coreto.exercises.explaining.counterexample import describe_steps, summary_lines
+from coreto.exercises.explaining.summary import key_events
 from coreto.exercises.planning.schedule import LinkFault, Partition, Request, Schedule
 from coreto.exercises.search import Search
 from coreto.exercises.student_code.solution import Solution
@@ -81,11 +81,11 @@ def test_failing_run_of_a_custom_exercise_is_minimized_and_explained_with_steps_
 ):
     source = edited(RIGHT, edits)
     failed = search(source).test_level(level, range(30))
-    story = tell_story(failed.run, story_of(failed.run, source))
+    summary = summary_lines(failed.run, key_events(failed.run, source))
     assert sentence in failed.failure.sentence
     assert len(failed.schedule.requests) <= failed.schedule.node_count == 3
-    assert len(story) == named_count
-    assert all(event.number and "lines run" in event.sentence for event in story)
+    assert len(summary) == named_count
+    assert all(event.number and "lines run" in event.sentence for event in summary)
 
 
 @pytest.mark.parametrize(
@@ -128,7 +128,7 @@ def requests(nodes, random):
 """
     source = "from coreto import Node\nclass A(Node):\n def on_request(self, request): request['text'].pop()"
     failed = search(source, task).test_seed(1, 0)
-    assert [step.sentence for step in tell(failed.run, 3)] == ['node 1 gets the request {"text": [3]}'] * 2
+    assert [step.sentence for step in describe_steps(failed.run, 3)] == ['node 1 gets the request {"text": [3]}'] * 2
 
 
 @pytest.mark.parametrize(
@@ -189,7 +189,7 @@ def test_message_in_flight_when_a_partition_starts_is_shown_as_dropped():
     partition = Partition(time=1.001, duration=1.0, side=frozenset({1}))
     tested = search(edited(RIGHT, {'self.set_timer("retry", 0.4)': "pass"}))
     failed = tested.inspect(Schedule(seed=0, node_count=3, faults=(partition,), requests=(vote,)))
-    step = tell(failed.run, 3)[0]
+    step = describe_steps(failed.run, 3)[0]
     assert step.lost_receivers == [1]
     assert "dropped in transit" in step.actions[-1]
 

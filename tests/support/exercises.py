@@ -5,9 +5,9 @@ from pathlib import Path
 
 from coreto.exercises.catalogue import DEFAULT_SEEDS, EXERCISES
 from coreto.exercises.engine.simulation import simulate
-from coreto.exercises.explaining.counterexample import tell, tell_story
+from coreto.exercises.explaining.counterexample import describe_steps, summary_lines
 from coreto.exercises.explaining.drawing import draw
-from coreto.exercises.explaining.story import story_of
+from coreto.exercises.explaining.summary import key_events
 from coreto.exercises.search import Search
 from coreto.exercises.shrinking import FailedRun
 from coreto.exercises.student_code.solution import Solution
@@ -54,8 +54,12 @@ def task_search(solution: str, task: str) -> Search:
 
 
 def diagram_of(failed: FailedRun, source: str, columns: int = 0) -> list[str]:
-    story = story_of(failed.run, source)
-    return list(draw(tell(failed.run, failed.schedule.node_count, story), columns, tell_story(failed.run, story)))
+    summary = key_events(failed.run, source)
+    return list(
+        draw(
+            describe_steps(failed.run, failed.schedule.node_count, summary), columns, summary_lines(failed.run, summary)
+        )
+    )
 
 
 def first_broken_rule(source: str, seeds: Sequence[int] = DEFAULT_SEEDS) -> str | None:

@@ -40,10 +40,15 @@ def check_nodes_alone(solution: Solution, judge: Judge, run: Run, rerun: Callabl
     for step in run.steps:
         if step.node:
             steps_by_node[step.node].append(step)
-    # A replay writes to the shared memory again, and may help the nodes after it. So the order alternates.
+    # Some shared memory survives a fresh load, such as an attribute of a standard module. If node 2 reads what node 1
+    # wrote there, replaying node 1 first writes the value again, and node 2 seems fine. So the order depends on the
+    # seed: half of the runs replay node 2 first.
     for node in sorted(steps_by_node, reverse=judge.schedule.seed % 2 == 0):
-        failure, is_faithful_copy = None, False
-        # A second load may fail or differ for another reason, such as the order of a set of classes.
+        failure = None
+        is_faithful_copy = False
+        # A fresh copy may act differently for a reason other than shared memory: its classes have new addresses, so a
+        # set of them has another order. If the copy fails to load, or can't reproduce the whole run either, it proves
+        # nothing, and the node is replayed in the original instead.
         with suppress(FailureError), solution.loaded_again() as copy:
             failure = _Replay(copy, judge, node).first_difference(steps_by_node[node])
             is_faithful_copy = failure is None or _effects(rerun(copy)) == _effects(run)
@@ -51,7 +56,10 @@ def check_nodes_alone(solution: Solution, judge: Judge, run: Run, rerun: Callabl
             failure = _Replay(solution, judge, node).first_difference(steps_by_node[node])
         if failure is None:
             continue
-        # Keeping each repeat in the list makes the next one use other addresses.
+        # The node may instead depend on memory addresses, for example by iterating over a set of object() values. Then
+        # a plain repeat of the whole run differs too, and the student needs other advice. But if a repeat were freed
+        # before the next one, Python would put the next one's objects at the same addresses, and all repeats would
+        # agree. The list keeps them alive, so that each gets new addresses.
         repeats = [rerun(solution) for _repeat in range(PLAIN_REPEATS)]
         if any(_effects(repeat) != _effects(run) for repeat in repeats):
             raise not_repeatable(solution, failure.line)

@@ -1,7 +1,7 @@
 """Shortens the diagram of a failed run (a *counterexample*) for the terminal. The web interface and `--json` show more.
 
 `causes` has already chosen the steps that lead to the failure, but they may fill many screens. If the failure's summary
-(see `story`) has decisive events, the steps that it mentions are kept. Otherwise repeated steps are dropped, except for
+has decisive events, the steps that it mentions are kept. Otherwise repeated steps are dropped, except for
 the latest writes that led to the judge's evidence.
 """
 
@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 
 from coreto.exercises.explaining.causes import LOSSES_MAX, SHORT_STEPS, WHOLE_STEPS_MAX
-from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep
+from coreto.exercises.explaining.counterexample import DescribedStep, SummaryLine
 from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
 from coreto.exercises.trace import FAULT_KINDS, StepKind
 
@@ -20,10 +20,10 @@ WRITES_MAX = 3
 """How many recent writes to keep per variable. A bad write is often followed by correct ones before the bug becomes
 visible."""
 LAST_STEPS = 12
-"""A failure without a story may have its cause anywhere, so the steps just before it are drawn too."""
+"""A failure without a summary may have its cause anywhere, so the steps just before it are drawn too."""
 
 
-def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[ToldStep]:
+def abridged(steps: Sequence[DescribedStep], summary: Sequence[SummaryLine]) -> list[DescribedStep]:
     """Return the steps to draw.
 
     The judge's evidence, the faults, and the sample of a loop (the steps with `repetitions`) are always kept.
@@ -33,9 +33,9 @@ def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[Told
     by_number = {step.number: step for step in steps}
     faults = {kind.value for kind in FAULT_KINDS}
     kept = {step.number for step in steps if step.is_evidence or step.repetitions or step.kind in faults}
-    if any(event.is_decisive for event in story):
-        kept |= {event.number for event in story if event.number}
-        kept |= _senders([event.number for event in story if event.number and event.is_decisive], by_number)
+    if any(event.is_decisive for event in summary):
+        kept |= {event.number for event in summary if event.number}
+        kept |= _senders([event.number for event in summary if event.number and event.is_decisive], by_number)
     else:
         others = _without_repeated_rounds(steps, by_number)
         # A round may repeat the lines of an earlier one and still be wrong, so keep what produced the evidence.
@@ -56,7 +56,7 @@ def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[Told
     return [step for step in steps if step.number in kept]
 
 
-def _latest_writes(steps: Sequence[ToldStep], reader: ToldStep) -> set[int]:
+def _latest_writes(steps: Sequence[DescribedStep], reader: DescribedStep) -> set[int]:
     """Return the numbers of the last steps before `reader` that changed each variable or stored value of its node."""
     writes: dict[str, list[int]] = {}
     old_disk: dict[str, str] = {}
@@ -71,7 +71,7 @@ def _latest_writes(steps: Sequence[ToldStep], reader: ToldStep) -> set[int]:
     return {number for numbers in writes.values() for number in numbers[-WRITES_MAX:]}
 
 
-def _senders(numbers: Iterable[int], by_number: Mapping[int, ToldStep]) -> set[int]:
+def _senders(numbers: Iterable[int], by_number: Mapping[int, DescribedStep]) -> set[int]:
     """Return the numbers of the steps whose messages led to these steps, up to `CAUSES_MAX` messages back."""
     found: set[int] = set()
     for _depth in range(CAUSES_MAX):
@@ -80,18 +80,20 @@ def _senders(numbers: Iterable[int], by_number: Mapping[int, ToldStep]) -> set[i
     return found
 
 
-def _sender(step: ToldStep, by_number: Mapping[int, ToldStep]) -> ToldStep | None:
+def _sender(step: DescribedStep, by_number: Mapping[int, DescribedStep]) -> DescribedStep | None:
     return by_number.get(step.cause or 0) if step.kind == StepKind.MESSAGE.value else None
 
 
-def _without_repeated_rounds(steps: Sequence[ToldStep], by_number: Mapping[int, ToldStep]) -> list[ToldStep]:
+def _without_repeated_rounds(
+    steps: Sequence[DescribedStep], by_number: Mapping[int, DescribedStep]
+) -> list[DescribedStep]:
     """Omit each round that only repeats code paths from earlier rounds.
 
     Here a round is a timer or a request, with all the messages that follow from it. Two elections that differ only in
     their epoch and their winner are identical rounds. After a fault, all rounds count as new again, since the same
     lines may then do harm.
     """
-    rounds: dict[int, list[ToldStep]] = {}
+    rounds: dict[int, list[DescribedStep]] = {}
     first_steps: dict[int, int] = {}
     for step in steps:
         sender = _sender(step, by_number)

@@ -1,7 +1,7 @@
 """Puts an exercise's failed run (a *counterexample*) into words, for the terminal, the web interface and `--json`.
 
-`causes` has chosen the steps that lead to the failure. `tell` numbers them, and turns each into a `ToldStep`: its
-sentences, in the student's language. `notes` returns the sentences below the diagram.
+`causes` has chosen the steps that lead to the failure. `describe_steps` numbers them, and turns each into a
+`DescribedStep`: its sentences, in the student's language. `notes` returns the sentences below the diagram.
 
 The run must be *inspected*: each step has recorded its node's state. A failure `is_late` if the nodes did not reach the
 judge's goal in time. Such a run, or one whose traffic keeps growing (a *flood*), often ends in a *loop* that repeats
@@ -18,7 +18,6 @@ from typing import NamedTuple
 import msgspec
 
 from coreto.exercises.explaining.causes import (
-    SHORT_STEPS,
     idle_lives,
     is_first_timer,
     last_timer_steps,
@@ -29,7 +28,7 @@ from coreto.exercises.explaining.causes import (
 )
 from coreto.exercises.explaining.differences import SMALL_CHARACTERS_MAX, edits, outline
 from coreto.exercises.explaining.repetition import Loop
-from coreto.exercises.explaining.story import Event
+from coreto.exercises.explaining.summary import Event
 from coreto.exercises.judges.judge import GOAL_SECONDS, call_text
 from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition
 from coreto.exercises.source_map import HelperLine
@@ -51,21 +50,6 @@ from coreto.exercises.variables import describe
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
-__all__ = [
-    "SHORT_STEPS",
-    "ToldEvent",
-    "ToldNode",
-    "ToldStep",
-    "brief_notes",
-    "has_untold_steps",
-    "long_timer_hints",
-    "notes",
-    "relevant_steps",
-    "tell",
-    "tell_story",
-    "timer_sentences",
-]
-
 VALUE_CHARACTERS_MAX = 300
 OUTLINE_CHARACTERS = 160
 """If a message or stored value is longer than this, only the last item of each list in it is shown."""
@@ -75,12 +59,12 @@ ACTIONS_MAX = 20
 TIMERS_MAX = 8
 """Maximum timers listed for a stuck node."""
 STEPS_MAX = 200
-"""With more steps than this, the ordinary ones in the middle are left out; see `tell`."""
+"""With more steps than this, the ordinary ones in the middle are left out; see `describe_steps`."""
 _STARTING = NodeState(is_up=True, variables={}, disk={}, timers=[])
 """The state shown for a node whose `on_start` has not run yet. All nodes start at time 0, but one after the other."""
 
 
-class ToldNode(msgspec.Struct, frozen=True):
+class DescribedNode(msgspec.Struct, frozen=True):
     """A node's state after a step, with each value formatted as text."""
 
     is_up: bool
@@ -89,7 +73,7 @@ class ToldNode(msgspec.Struct, frozen=True):
     timers: list[str]
 
 
-class ToldStep(msgspec.Struct, frozen=True):
+class DescribedStep(msgspec.Struct, frozen=True):
     """One step of a counterexample, in the student's language."""
 
     number: int
@@ -107,23 +91,23 @@ class ToldStep(msgspec.Struct, frozen=True):
     lost_receivers: list[int]
     is_evidence: bool
     """Whether the failure's sentence or one of the `notes` is about this step."""
-    nodes: list[ToldNode]
+    nodes: list[DescribedNode]
     """The state of every node after this step."""
     repetitions: int = 0
     """For a step in a loop's round, how often this node executes these lines before the run ends. Otherwise 0."""
     lines: list[int] = []
     """The lines of the main file that the handler executed, each once and in order; empty if the run was not traced."""
-    path: str = ""
+    lines_sentence: str = msgspec.field(default="", name="path")
     """A sentence that describes `lines` and `repetitions`. Set only for the steps in a loop's round and those from
-    `_steps_with_path`."""
+    `_steps_with_lines`."""
     helper_lines: list[str] = []
     """Like `lines`, for the other files: `util.py:12`."""
     edits: str = ""
     """`changes` as statements, which show only the changed part of a large value."""
 
 
-class ToldEvent(NamedTuple):
-    """One line of a failure's story (`story.Event`), with its step's number in the diagram."""
+class SummaryLine(NamedTuple):
+    """One line of a failure's summary (`summary.Event`), with its step's number in the diagram."""
 
     number: int | None
     """None if the step didn't contribute to the failure, such as a message that a node ignored."""
@@ -131,24 +115,24 @@ class ToldEvent(NamedTuple):
     sentence: str
     is_decisive: bool
     """False for events that also occur in a correct run, such as storing a client's message."""
-    gist: str = ""
-    """A shorter form of the sentence."""
+    short_sentence: str = ""
+    """The sentence without the executed lines, for an explanation that is too long to show in full."""
 
 
-def tell_story(run: Run, story: Sequence[Event]) -> list[ToldEvent]:
+def summary_lines(run: Run, key_events: Sequence[Event]) -> list[SummaryLine]:
     """Return the summary lines to display: the decisive events, and those whose step appears in the diagram."""
     numbers = _numbers(run)
-    events = [event for event in story if event.is_decisive or event.step in numbers]
+    events = [event for event in key_events if event.is_decisive or event.step in numbers]
     return [
-        ToldEvent(numbers.get(event.step), event.place, event.sentence, event.is_decisive, event.gist)
+        SummaryLine(numbers.get(event.step), event.place, event.sentence, event.is_decisive, event.short_sentence)
         for event in events
     ]
 
 
-def has_untold_steps(run: Run) -> bool:
-    """Whether `tell` omits anything other than a node's first start."""
-    untold_steps = set(run.steps) - set(relevant_steps(run))
-    return any(step.kind is not StepKind.START for step in untold_steps)
+def has_omitted_steps(run: Run) -> bool:
+    """Whether `describe_steps` omits anything other than a node's first start."""
+    omitted_steps = set(run.steps) - set(relevant_steps(run))
+    return any(step.kind is not StepKind.START for step in omitted_steps)
 
 
 def notes(run: Run) -> list[str]:
@@ -156,7 +140,7 @@ def notes(run: Run) -> list[str]:
     assert run.failure is not None
     loop = loop_of(run)
     legend = _legend(run, loop)
-    if has_untold_steps(run):
+    if has_omitted_steps(run):
         legend += " " + _(
             "The diagram traces the failure back to its causes and omits {count} of {total} steps.",
             count=len(run.steps) - len(relevant_steps(run)),
@@ -173,8 +157,11 @@ def notes(run: Run) -> list[str]:
 
 
 def brief_notes(run: Run, node: int) -> list[str]:
-    """Return the notes for a `digest`, the most important first. `node`'s final state comes before the others', which
-    matter too: a task's check may cite a request to one node, when it is another that got stuck."""
+    """Return the notes for an explanation that is too long to show in full, the most important first.
+
+    `node`'s final state comes before the others', which matter too: a task's check may cite a request to one node, when
+    it is another that got stuck.
+    """
     loop = loop_of(run)
     return [
         _legend(run, loop),
@@ -244,25 +231,28 @@ def _waiting_sentence(node: int, name: str, seconds: float) -> str:
     )
 
 
-def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldStep]:
+def describe_steps(run: Run, node_count: int, key_events: Sequence[Event] = ()) -> list[DescribedStep]:
     """Describe the steps that lead to the failure of an inspected run.
 
     If there are more than `STEPS_MAX`, omit steps from the middle. Faults, evidence, one round of a loop and the steps
-    in `story` are always kept.
+    of the summary's `key_events` are always kept.
     """
     assert run.failure is not None
     # The steps that get a "!". The failure's `evidence` is the steps that the judge points to.
     marked = {*run.failure.evidence, *last_timer_steps(run), *(steps[-1] for steps in steps_of_stuck_nodes(run))}
     loop = loop_of(run)
-    # Maps each step in the loop's round to its `repetitions` count.
-    counts = loop.counts if loop else {}
+    repetitions_by_step = loop.counts if loop else {}
     marked.update(loop.flooding_steps if loop else ())
     numbers = _numbers(run)
-    essential = {*marked, *counts, *(step for event in story for step in (event.step, event.step.cause))}
+    essential = {
+        *marked,
+        *repetitions_by_step,
+        *(step for event in key_events for step in (event.step, event.step.cause)),
+    }
     remarks = _remarks(run, numbers)
     states = dict.fromkeys(range(1, node_count + 1), _STARTING)
-    steps_with_path = {*counts, *_steps_with_path(run, marked)}
-    told_steps = []
+    steps_with_lines = {*repetitions_by_step, *_steps_with_lines(run, marked)}
+    described_steps = []
     for step in run.steps:
         # Track the state through omitted steps too, so that each displayed step shows only its own changes.
         before = states.get(step.node, _STARTING)
@@ -274,7 +264,8 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
         if is_in_middle and step not in essential and step.kind not in FAULT_KINDS:
             continue
         variables = step.state.variables if step.state else {}
-        told_step = ToldStep(
+        repetitions = repetitions_by_step.get(step, 0)
+        described_step = DescribedStep(
             number=numbers[step],
             time=round(step.time, 3),
             kind=step.kind.value,
@@ -289,17 +280,17 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
                 {send.receiver for send in step.actions if isinstance(send, Send) and send.never_arrives}
             ),
             is_evidence=step in marked,
-            nodes=[_told_node(state) for state in states.values()],
-            repetitions=counts.get(step, 0),
+            nodes=[_described_node(state) for state in states.values()],
+            repetitions=repetitions,
             lines=[line for line in step.lines if not isinstance(line, HelperLine)],
             helper_lines=[str(line) for line in step.lines if isinstance(line, HelperLine)],
-            path=_path_sentence(step, counts.get(step, 0)) if step in steps_with_path else "",
+            lines_sentence=_lines_sentence(step, repetitions) if step in steps_with_lines else "",
         )
-        told_steps.append(told_step)
-    return told_steps
+        described_steps.append(described_step)
+    return described_steps
 
 
-def _steps_with_path(run: Run, marked: set[Step]) -> set[Step]:
+def _steps_with_lines(run: Run, marked: set[Step]) -> set[Step]:
     """Return the steps for which the diagram lists the executed lines. Steps in a loop's round are handled
     separately."""
     assert run.failure is not None
@@ -352,7 +343,7 @@ def _remarks_on_disks(run: Run) -> Iterator[tuple[Step, str]]:
             yield step, _assignments(disks[step.node]) or _("its disk is empty")
 
 
-def _path_sentence(step: Step, count: int) -> str:
+def _lines_sentence(step: Step, count: int) -> str:
     sentence = _("lines run: {lines}", lines=_short(step.line_ranges) or "—")
     return _("{lines} ({count} times on this node)", lines=sentence, count=count) if count > 1 else sentence
 
@@ -415,12 +406,12 @@ def _interruption_sentences(run: Run) -> Iterator[str]:
         )
 
 
-def _told_node(state: NodeState) -> ToldNode:
+def _described_node(state: NodeState) -> DescribedNode:
     variables = {name: _short(text) for name, text in state.variables.items()}
     disk = {name: _short(text) for name, text in state.disk.items()}
     # Show a timer's name without the quotes that it has as a string.
     timers = [json.loads(name) if name.startswith('"') and name.endswith('"') else name for name in state.timers]
-    return ToldNode(state.is_up, variables, disk, sorted(timers))
+    return DescribedNode(state.is_up, variables, disk, sorted(timers))
 
 
 def _sentence(step: Step, node_count: int) -> str:
@@ -477,13 +468,13 @@ def _link_sentence(fault: LinkFault) -> str:
 def _action_sentences(step: Step, disk: dict[str, str]) -> Iterator[str]:
     """Describe a step's actions in order, giving only a count for those over the limit. Stored values are also written
     to `disk`."""
-    # Reports (True) have a limit of their own, so that other actions cannot hide the one that the failure is about.
-    room = {True: ACTIONS_MAX, False: ACTIONS_MAX}
+    # Reports have a limit of their own, so that other actions cannot hide the one that the failure is about.
+    room = {"reports": ACTIONS_MAX, "others": ACTIONS_MAX}
     skipped_count = 0
     for actions in _action_groups(step.actions):
-        is_report = isinstance(actions[0], Report)
-        room[is_report] -= 1
-        if room[is_report] < 0:
+        kind = "reports" if isinstance(actions[0], Report) else "others"
+        room[kind] -= 1
+        if room[kind] < 0:
             skipped_count += len(actions)
         else:
             yield _action_sentence(actions, disk)

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from operator import attrgetter
 
-from coreto.exercises.explaining.counterexample import ToldStep, brief_notes
-from coreto.exercises.explaining.drawing import TEXT_WIDTH_MIN, draw_list, draw_story
+from coreto.exercises.explaining.counterexample import DescribedStep, brief_notes
+from coreto.exercises.explaining.drawing import TEXT_WIDTH_MIN, draw_list, draw_summary
 from coreto.exercises.explaining.explanation import Explanation, wrapped
 from coreto.exercises.explaining.ranking import last_uses, ranked
 from coreto.exercises.source_map import HelperLine, Location
@@ -22,7 +22,7 @@ SCREEN_COLUMNS = 80
 ROWS_MAX = 88
 """Four screens of 24 rows, less the commands that the caller adds."""
 STEP_ROWS_MIN = 36
-"""The steps get this many rows even if the failure's sentence and its story are very long."""
+"""The steps get this many rows even if the failure's sentence and its summary are very long."""
 NOTE_ROWS_MAX = 14
 RARE_LINES_MAX = 3
 BARE_EXITS = ("return", "continue", "break")
@@ -31,7 +31,7 @@ BARE_EXITS = ("return", "continue", "break")
 
 def needs_digest(explanation: Explanation, columns: int) -> bool:
     columns = max(columns, SCREEN_COLUMNS)
-    parts = explanation.verdict_lines, explanation.diagram_lines, explanation.note_lines, explanation.story_lines
+    parts = explanation.verdict_lines, explanation.diagram_lines, explanation.note_lines, explanation.summary_rows
     return bool(explanation.steps) and sum(len(lines(columns)) for lines in parts) > ROWS_MAX
 
 
@@ -42,7 +42,7 @@ class Digest:
         assert explanation.run is not None
         self._explanation = explanation
         self._uses = last_uses(explanation.run, explanation.steps)
-        self._ranked = ranked(explanation.steps, explanation.story, self._uses)
+        self._ranked = ranked(explanation.steps, explanation.summary, self._uses)
         self._notes: list[str] = []
         for note in brief_notes(explanation.run, self._ranked[0].node):
             if len(wrapped([*self._notes, note], SCREEN_COLUMNS)) <= NOTE_ROWS_MAX:
@@ -53,20 +53,23 @@ class Digest:
         return self._opening(self._steps_that_fit(max(columns, SCREEN_COLUMNS)), columns)
 
     def closing_lines(self, columns: int) -> list[str]:
-        """Return what should stay in view: the story, the verdict, and the lines to read first."""
-        story = self._explanation.story
+        """Return what should stay in view: the summary, the verdict, and the lines to read first."""
+        summary = self._explanation.summary
         # With the lines that each step ran, a history of requests and answers would take twice the rows.
-        story = [*(event._replace(sentence=event.gist or event.sentence) for event in story[:-1]), *story[-1:]]
-        table = [*draw_story(story, columns), ""] if story else []
+        summary = [
+            *(event._replace(sentence=event.short_sentence or event.sentence) for event in summary[:-1]),
+            *summary[-1:],
+        ]
+        table = [*draw_summary(summary, columns), ""] if summary else []
         return [*table, *self._explanation.verdict_lines(columns), *self._rare_lines(columns)]
 
     def text(self, columns: int) -> str:
         return "\n".join([*self.opening_lines(columns), "", *self.closing_lines(columns)])
 
-    def _steps_that_fit(self, columns: int) -> list[ToldStep]:
+    def _steps_that_fit(self, columns: int) -> list[DescribedStep]:
         other_rows = len(self._opening([], columns)) + len(self.closing_lines(columns))
         room = max(ROWS_MAX - other_rows, STEP_ROWS_MIN)
-        chosen: list[ToldStep] = []
+        chosen: list[DescribedStep] = []
         for step in self._ranked:
             more = sorted([*chosen, step], key=attrgetter("number"))
             if len(list(draw_list(more, columns))) > room:
@@ -74,7 +77,7 @@ class Digest:
             chosen = more
         return chosen
 
-    def _opening(self, steps: Sequence[ToldStep], columns: int) -> list[str]:
+    def _opening(self, steps: Sequence[DescribedStep], columns: int) -> list[str]:
         omission = _(
             "This run is long, so only some steps are listed. For the diagram, use `coreto simulate` with --page."
         )
@@ -82,9 +85,9 @@ class Digest:
         return [*verdict, "", *draw_list(steps, columns), "", *wrapped([*self._notes, omission], columns)]
 
     def _rare_lines(self, columns: int) -> list[str]:
-        """Suggest where to start reading, unless the failure or its story already points to a cause."""
+        """Suggest where to start reading, unless the failure or its summary already points to a cause."""
         explanation = self._explanation
-        if explanation.location or any(event.is_decisive for event in explanation.story):
+        if explanation.location or any(event.is_decisive for event in explanation.summary):
             return []
         by_step: dict[int, Location] = {}
         for use in self._uses:

@@ -1,4 +1,4 @@
-"""Finds a client's text in the nodes' stored values, however the log is structured. Used by `story`."""
+"""Finds a client's text in the nodes' stored values, however the log is structured. Used by `summary`."""
 
 from __future__ import annotations
 

@@ -5,7 +5,7 @@
     !  2  0.412  │──────▶●   node 3 receives {"text": "m3"} from node 1 (from step 1)
 
 `!` marks the evidence of the failure, ✗ a crash, · a node that is down, ~ a network fault, and ⋮ steps that are left
-out. `counterexample` writes the sentences. `draw_story` prints the summary from `story`.
+out. `counterexample` writes the sentences. `draw_summary` prints the summary as a table.
 
 A large cluster's lanes would leave no room for the text, so it gets a single column instead, such as `12 ▶  7`.
 """
@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from coreto.exercises.explaining.abridging import abridged
-from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep
+from coreto.exercises.explaining.counterexample import DescribedStep, SummaryLine
 from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
 from coreto.exercises.trace import StepKind
 from coreto.output.line_wrapping import wrap_text
@@ -31,15 +31,15 @@ LISTED_ROWS_MAX = 20
 """In a list, a step with more rows than this loses those in the middle."""
 
 
-def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -> Iterator[str]:
+def draw(steps: list[DescribedStep], columns: int, summary: Sequence[SummaryLine] = ()) -> Iterator[str]:
     """Yield the lines of the diagram. Sentences are wrapped at `columns`, unless that is 0."""
     if not steps:
         return
     node_numbers = range(1, len(steps[0].nodes) + 1)
     heading = _("node").rjust(len(MARGIN) - 2) + "  " + "".join(str(node).ljust(LANE_WIDTH) for node in node_numbers)
     yield heading.rstrip() if _has_lanes(steps[0]) else MARGIN + _("node").rjust(NODE_COLUMN_WIDTH)
-    told_count = len(steps)
-    steps = abridged(steps, story)
+    described_count = len(steps)
+    steps = abridged(steps, summary)
     previous_number = 0
     # If the run ends in a loop, its last steps are one round of that loop (see `repetition`).
     first_of_round = next((step for step in steps if step.repetitions), None)
@@ -52,12 +52,12 @@ def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -
         if step is first_of_round:
             yield MARGIN + "═══ " + _("one round of the repeating steps") + " ═══"
         yield from _step_lines(step, columns)
-    if len(steps) < told_count:
+    if len(steps) < described_count:
         yield ""
         yield from wrap_text(_("⋮ marks omitted steps; use --page or --json to see them."), columns)
 
 
-def draw_list(steps: Sequence[ToldStep], columns: int) -> Iterator[str]:
+def draw_list(steps: Sequence[DescribedStep], columns: int) -> Iterator[str]:
     """Yield scattered steps without lanes, which would connect nothing and take up to half of each row."""
     first_of_round = next((step for step in steps if step.repetitions), None)
     for step in steps:
@@ -74,12 +74,12 @@ def draw_list(steps: Sequence[ToldStep], columns: int) -> Iterator[str]:
         yield from rows
 
 
-def draw_story(story: Sequence[ToldEvent], columns: int) -> Iterator[str]:
+def draw_summary(summary: Sequence[SummaryLine], columns: int) -> Iterator[str]:
     """Yield the lines of the failure summary, showing each event's step number and source line."""
     headings = _("step"), _("line")
-    rows = [(event.number or "-", event.place, event.sentence) for event in story]
-    place_width = max(map(len, (headings[1], *(event.place for event in story))))
-    has_causes = any(event.is_decisive for event in story)
+    rows = [(event.number or "-", event.place, event.sentence) for event in summary]
+    place_width = max(map(len, (headings[1], *(event.place for event in summary))))
+    has_causes = any(event.is_decisive for event in summary)
     title = _("what happened") if has_causes else _("symptoms (the cause may be elsewhere)")
     for number, line, sentence in [(*headings, title), *rows] if rows else ():
         lead = f"{number:>{len(headings[0])}}  {line:>{place_width}}  "
@@ -92,7 +92,7 @@ def _text_width(columns: int, used_columns: int) -> int:
     return max(columns - used_columns, TEXT_WIDTH_MIN) if columns else 0
 
 
-def _step_lines(step: ToldStep, columns: int) -> Iterator[str]:
+def _step_lines(step: DescribedStep, columns: int) -> Iterator[str]:
     if _has_lanes(step):
         idle_lanes = "".join(("│" if node.is_up else "·").ljust(LANE_WIDTH) for node in step.nodes)
         event_lanes = _lanes_with_event(step, idle_lanes)
@@ -108,26 +108,26 @@ def _step_lines(step: ToldStep, columns: int) -> Iterator[str]:
         yield MARGIN + idle_lanes + text
 
 
-def _label(step: ToldStep) -> str:
+def _label(step: DescribedStep) -> str:
     mark = "!" if step.is_evidence else " "
     return f"{mark}{step.number:>3} {step.time:6.3f}  "
 
 
-def _sentence(step: ToldStep) -> str:
+def _sentence(step: DescribedStep) -> str:
     if step.cause is None:
         return step.sentence
     return step.sentence + " " + _("(from step {number})", number=step.cause)
 
 
-def _details(step: ToldStep) -> Iterator[str]:
-    return filter(None, (step.edits, *step.actions, step.path))
+def _details(step: DescribedStep) -> Iterator[str]:
+    return filter(None, (step.edits, *step.actions, step.lines_sentence))
 
 
-def _has_lanes(step: ToldStep) -> bool:
+def _has_lanes(step: DescribedStep) -> bool:
     return len(step.nodes) <= SMALL_CLUSTER_MAX
 
 
-def _node_column(step: ToldStep) -> str:
+def _node_column(step: DescribedStep) -> str:
     if step.kind == StepKind.NETWORK.value:
         return "~" * NODE_COLUMN_WIDTH
     if step.sender is not None:
@@ -136,7 +136,7 @@ def _node_column(step: ToldStep) -> str:
     return f"{mark} {step.node:>2}"
 
 
-def _lanes_with_event(step: ToldStep, idle_lanes: str) -> str:
+def _lanes_with_event(step: DescribedStep, idle_lanes: str) -> str:
     if step.kind == StepKind.NETWORK.value:
         return idle_lanes.rstrip().replace(" ", "~").ljust(len(idle_lanes))
     cells = list(idle_lanes)

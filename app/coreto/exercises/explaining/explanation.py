@@ -4,9 +4,16 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep, long_timer_hints, notes, tell, tell_story
-from coreto.exercises.explaining.drawing import draw, draw_story
-from coreto.exercises.explaining.story import story_of
+from coreto.exercises.explaining.counterexample import (
+    DescribedStep,
+    SummaryLine,
+    describe_steps,
+    long_timer_hints,
+    notes,
+    summary_lines,
+)
+from coreto.exercises.explaining.drawing import draw, draw_summary
+from coreto.exercises.explaining.summary import key_events
 from coreto.exercises.shrinking import FailedRun
 from coreto.exercises.source_map import Location, locate
 from coreto.exercises.trace import Failure
@@ -25,8 +32,8 @@ class Explanation:
     def __init__(self, path: Path, source: str, failure: Failure, failed_run: FailedRun | None = None) -> None:
         self.failure = failure
         self.location = None if failure.line is None else locate(failure.line, path, source)
-        self.steps: list[ToldStep] = []
-        self.story: list[ToldEvent] = []
+        self.steps: list[DescribedStep] = []
+        self.summary: list[SummaryLine] = []
         self.notes: list[str] = []
         self.hints: list[str] = []
         """Likely causes, which are shown with the failure's sentence."""
@@ -34,9 +41,9 @@ class Explanation:
         self._path = path
         self._source = source
         if failed_run is not None and (run := failed_run.run).steps:
-            story = story_of(run, source)
-            self.story = tell_story(run, story)
-            self.steps = tell(run, failed_run.schedule.node_count, story)
+            events = key_events(run, source)
+            self.summary = summary_lines(run, events)
+            self.steps = describe_steps(run, failed_run.schedule.node_count, events)
             self.notes = notes(run)
             self.hints = long_timer_hints(run)
 
@@ -54,17 +61,17 @@ class Explanation:
         return [*self.place(), *wrapped([self.failure.sentence, *self.hints], columns)]
 
     def diagram_lines(self, columns: int) -> list[str]:
-        return list(draw(self.steps, columns, self.story))
+        return list(draw(self.steps, columns, self.summary))
 
     def note_lines(self, columns: int) -> list[str]:
         return wrapped(self.notes, columns)
 
-    def story_lines(self, columns: int) -> list[str]:
-        return list(draw_story(self.story, columns))
+    def summary_rows(self, columns: int) -> list[str]:
+        return list(draw_summary(self.summary, columns))
 
     def text(self) -> str:
         parts = [self.verdict_lines(0)]
-        parts += [lines(TEXT_COLUMNS) for lines in (self.diagram_lines, self.note_lines, self.story_lines)]
+        parts += [lines(TEXT_COLUMNS) for lines in (self.diagram_lines, self.note_lines, self.summary_rows)]
         return "\n\n".join("\n".join(part) for part in parts if part)
 
 

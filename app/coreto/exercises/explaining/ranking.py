@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from coreto.exercises.explaining.causes import relevant_steps
-from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep
+from coreto.exercises.explaining.counterexample import DescribedStep, SummaryLine
 from coreto.exercises.trace import FAULT_KINDS, Run, StepKind
 
 EVIDENCE_MAX = 3
@@ -27,7 +27,7 @@ class LastUse(NamedTuple):
     number: int
 
 
-def last_uses(run: Run, steps: Sequence[ToldStep]) -> list[LastUse]:
+def last_uses(run: Run, steps: Sequence[DescribedStep]) -> list[LastUse]:
     """Return one use of each line, rarest first. Ties go to a step that changed something, then to the later one.
 
     Only `steps` are counted, not the whole run, in which the lines of an endless loop would look like routine.
@@ -43,14 +43,16 @@ def last_uses(run: Run, steps: Sequence[ToldStep]) -> list[LastUse]:
     return sorted(latest.values(), key=lambda use: counts[use.line])
 
 
-def ranked(steps: Sequence[ToldStep], story: Sequence[ToldEvent], uses: Sequence[LastUse]) -> list[ToldStep]:
+def ranked(
+    steps: Sequence[DescribedStep], summary: Sequence[SummaryLine], uses: Sequence[LastUse]
+) -> list[DescribedStep]:
     """Return all steps, the most telling first. The first is the one in which the failure shows up."""
     by_number = {step.number: step for step in steps}
     evidence = [step.number for step in reversed(steps) if step.is_evidence] or [steps[-1].number]
     last_of_kind = {step.kind: step.number for step in steps}
     numbers = [
         evidence[0],
-        *(event.number for event in reversed(story) if event.is_decisive),
+        *(event.number for event in reversed(summary) if event.is_decisive),
         *evidence[:EVIDENCE_MAX],
         *(last_of_kind.get(kind.value) for kind in FAULT_KINDS),
         *(use.number for use in uses),
@@ -62,7 +64,7 @@ def ranked(steps: Sequence[ToldStep], story: Sequence[ToldEvent], uses: Sequence
     return [by_number[number] for number in dict.fromkeys(numbers) if number in by_number]
 
 
-def _message_chain(step: ToldStep, by_number: dict[int, ToldStep]) -> Iterator[int]:
+def _message_chain(step: DescribedStep, by_number: dict[int, DescribedStep]) -> Iterator[int]:
     """Yield the numbers of the steps whose messages led to this one, latest first."""
     while step.kind == StepKind.MESSAGE.value and step.cause in by_number:
         step = by_number[step.cause]

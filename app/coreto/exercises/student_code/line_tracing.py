@@ -1,6 +1,6 @@
 """Records which solution lines a handler executes.
 
-`repetition` and `abridging` compare steps by these lines, to find what a run repeats, and `story` names them.
+`repetition` and `abridging` compare steps by these lines, to find what a run repeats, and `summary` names them.
 """
 
 from __future__ import annotations

@@ -59,8 +59,8 @@ class _ReplyUnpickler(pickle.Unpickler):
             return _enum_member
         is_allowed = (module, name) in _PLAIN_CLASSES or (module.startswith(_PURE_MODULES) and "." not in name)
         # A module's attributes include whatever it has imported, so the object must also be defined there.
-        if is_allowed and getattr(found := super().find_class(module, name), "__module__", None) == module:
-            return found
+        if is_allowed and getattr(definition := super().find_class(module, name), "__module__", None) == module:
+            return definition
         raise pickle.UnpicklingError(f"a reply may not contain {module}.{name}")
 
 

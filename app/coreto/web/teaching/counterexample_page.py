@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from coreto.exercises.explaining.counterexample import ToldStep
+from coreto.exercises.explaining.counterexample import DescribedStep
 from coreto.texts import language
 from coreto.texts.html_page import html_start
 from coreto.web.hosting.journal_page import as_script_data, standalone_head
@@ -20,7 +20,7 @@ def counterexample_page(
     sentence: str,
     source_location: list[str],
     command: str,
-    steps: list[ToldStep],
+    steps: list[DescribedStep],
     notes: Sequence[str] = (),
 ) -> str:
     """Return the document. `source_location` is the line of the learner's file, if one is to blame."""

@@ -1,4 +1,4 @@
-"""A failed exercise ends with the story of the disputed value, and its diagram keeps the steps that matter."""
+"""A failed exercise ends with the summary of the disputed value, and its diagram keeps the steps that matter."""
 
 import re
 from functools import cache
@@ -6,9 +6,15 @@ from functools import cache
 import pytest
 
 from coreto.exercises.explaining.abridging import abridged
-from coreto.exercises.explaining.counterexample import ToldEvent, ToldNode, ToldStep, tell, tell_story
-from coreto.exercises.explaining.drawing import draw, draw_story
-from coreto.exercises.explaining.story import story_of
+from coreto.exercises.explaining.counterexample import (
+    DescribedNode,
+    DescribedStep,
+    SummaryLine,
+    describe_steps,
+    summary_lines,
+)
+from coreto.exercises.explaining.drawing import draw, draw_summary
+from coreto.exercises.explaining.summary import key_events
 from coreto.exercises.trace import Failure, Run, Step, StepKind
 from tests.support.exercises import first_failure, solution_text
 
@@ -30,15 +36,19 @@ BUGS = {
 
 @cache
 def explain(bug):
-    """Return the story, each event as the code of its line and its sentence; the diagram; and the rows of the story."""
+    """Return the summary (each event as the code of its line, and its sentence), the diagram, and the printed rows."""
     exercise, edits, level, seed = BUGS[bug]
     source = solution_text(exercise, edits)
     _level, (schedule, run, _failure) = first_failure(source, range(seed, seed + 1), [level])
-    story = story_of(run, source)
-    told = tell_story(run, story)
+    summary = key_events(run, source)
+    told = summary_lines(run, summary)
     code = source.split("\n")
     events = [(" → ".join(code[int(n) - 1].strip() for n in re.findall(r"\d+", e.place)), e.sentence) for e in told]
-    return events, "\n".join(draw(tell(run, schedule.node_count, story), 0, told)), list(draw_story(told, 80))
+    return (
+        events,
+        "\n".join(draw(describe_steps(run, schedule.node_count, summary), 0, told)),
+        list(draw_summary(told, 80)),
+    )
 
 
 def assert_in_order(events, *expected):
@@ -102,7 +112,7 @@ def test_failure_explanation_fits_in_16_rows_of_80_columns(bug):
 
 def test_abridged_diagram_shows_identical_rounds_only_once_between_faults():
     def step(number, kind, lines, cause=None):
-        return ToldStep(number, 0, kind, 1, "", None, cause, {}, [], [], number == 16, [], lines=lines)
+        return DescribedStep(number, 0, kind, 1, "", None, cause, {}, [], [], number == 16, [], lines=lines)
 
     def election(first, last_line=30):
         return [
@@ -120,17 +130,17 @@ def test_abridged_diagram_keeps_the_latest_writes_that_a_relayed_answer_depends_
     def server_step(number):
         values = {"offset": str(min(number, 10))}
         changes = values if number <= 10 and not is_stored else {}
-        nodes = [ToldNode(True, {}, values if is_stored else {}, [])]
-        return ToldStep(number, 0, "request", 1, "", None, None, changes, [], [], False, nodes, lines=[10])
+        nodes = [DescribedNode(True, {}, values if is_stored else {}, [])]
+        return DescribedStep(number, 0, "request", 1, "", None, None, changes, [], [], False, nodes, lines=[10])
 
-    answer = ToldStep(20, 0, "message", 2, "", 1, 19, {}, [], [], True, [], lines=[20])
+    answer = DescribedStep(20, 0, "message", 2, "", 1, 19, {}, [], [], True, [], lines=[20])
     steps = [*map(server_step, range(1, 20)), answer]
     assert [kept.number for kept in abridged(steps, ())] == [1, 8, 9, 10, 19, 20]
 
 
 @pytest.mark.parametrize(("is_decisive", "heading"), [(True, "what happened"), (False, "the cause may be elsewhere")])
 def test_failure_explanation_heading_says_whether_it_lists_causes_or_only_symptoms(is_decisive, heading):
-    assert heading in next(draw_story([ToldEvent(1, "7", "node 1 reports", is_decisive)], 80))
+    assert heading in next(draw_summary([SummaryLine(1, "7", "node 1 reports", is_decisive)], 80))
 
 
 def test_failure_explanation_includes_the_last_restart_of_an_involved_node():
@@ -139,6 +149,6 @@ def test_failure_explanation_includes_the_last_restart_of_an_involved_node():
         Step(time, StepKind.RESTART, node, lines=(8, 9)) for time, node in ((2, 1), (3, 1), (4, 3), (6, 1))
     )
     failure = Failure("check_end:1", "A write was lost.", evidence=(write, read))
-    story = story_of(Run([write, earlier, last, unrelated, read, too_late], failure, 6), "")
-    assert [event.step for event in story] == [write, last, read]
-    assert story[1].sentence == "node 1 restarts with only its stored data (lines run: 8-9)"
+    summary = key_events(Run([write, earlier, last, unrelated, read, too_late], failure, 6), "")
+    assert [event.step for event in summary] == [write, last, read]
+    assert summary[1].sentence == "node 1 restarts with only its stored data (lines run: 8-9)"

@@ -1,6 +1,6 @@
-"""Sums up a failed run in a few lines, its *story*, which is printed with the diagram of its steps.
+"""Sums up a failed run in a few lines, its *summary*, which is printed with the diagram of its steps.
 
-A story lists the steps that the judge has named, and two kinds of failure get a longer one.
+A summary lists the steps that the judge has named, and two kinds of failure get a longer one.
 
 If a *text* (a client's chat message) was lost, replaced or duplicated, it follows that text through the nodes' disks.
 If an election went wrong, it shows the messages that led to each result. Each `Event` gives its step and its solution
@@ -12,7 +12,7 @@ line, preceded by the calling line:
       32    41→86  node 3, which lacks "m1", sets role = "coordinator"
       35   43→155  node 2 overwrites "m1" on its disk
 
-Students choose their own variables and messages, so the story cannot know what they mean. It searches the stored values
+Students choose their own variables and messages, so the summary can't know their meaning. It searches the stored values
 for the text, and it guesses which step was a *win*, in which a node became coordinator (`_win_before`), and which
 messages were its votes (`_answers`). A wrong guess only picks a less useful step, because each sentence states what the
 run recorded, and never calls a step a vote or a win.
@@ -34,16 +34,16 @@ from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
 ELECTION_RULES = ("two-coordinators", "epoch-went-back", "no-majority", "lower-node-won")
-"""The kinds of failure (`Failure.rule`, from `judges.elections`) that get the story of an election."""
+"""The kinds of failure (`Failure.rule`, from `judges.elections`) that get the summary of an election."""
 EVENTS_MAX = 14
-"""A longer story keeps its decisive events, and the earliest of the others."""
+"""A longer summary keeps its decisive events, and the earliest of the others."""
 VALUE_CHARACTERS_MAX = 100
 _ROLE = re.compile(r'"[^"]*"|(?!None|False)[A-Za-z_]+')
 """Matches a variable's value, as `describe` writes it, that could be a role: a string, an enum member, or True."""
 
 
 class Event(NamedTuple):
-    """One line of the story."""
+    """One line of the summary."""
 
     step: Step
     line: int | None
@@ -63,13 +63,13 @@ class Event(NamedTuple):
         return format_call(min(callers), self.line) if len(callers) == 1 else str(self.line)
 
     @property
-    def gist(self) -> str:
+    def short_sentence(self) -> str:
         """The sentence, without the step's executed lines if it is only a symptom."""
         return self.sentence if self.is_decisive else self.sentence.removesuffix(_of_lines(self.step))
 
 
-def story_of(run: Run, source: str) -> list[Event]:
-    """Return the events in order, or none if this kind of failure has no story.
+def key_events(run: Run, source: str) -> list[Event]:
+    """Return the events in order, or none if this kind of failure has no summary.
 
     The run's steps must have recorded their states and their lines. `source` is the text of the solution.
     """
