@@ -58,10 +58,10 @@ class Posts:
     """Recent posts, and the servers that have received each."""
 
     def __init__(
-        self, meaning: Meaning, on_accepted: Callable[[Post, WireMessage], None], on_copy: Callable[[], None]
+        self, meaning: Meaning, on_accepted: Callable[[Post, float], None], on_copy: Callable[[], None]
     ) -> None:
-        """`on_accepted` gets each post that a server has accepted, with the reply. `on_copy` is called for each message
-        that shows that the servers replicate."""
+        """`on_accepted` gets each post that a server has accepted, with the time of the reply. `on_copy` is called for
+        each message that shows that the servers replicate."""
         self._meaning = meaning
         self._on_accepted = on_accepted
         self._on_copy = on_copy
@@ -76,7 +76,7 @@ class Posts:
             if self._meaning.is_refusal(hop):
                 return Reading(refused=True)
             if hop.origin is None and hop.request and (post := self._by_id.get(first_hop(hop.request).id)):
-                self._on_accepted(post, hop)
+                self._on_accepted(post, hop.time)
             return None
         text = self._meaning.text(hop)[:TEXT_MAX] if is_request and hop.origin is None else None
         if text is not None:

@@ -72,9 +72,9 @@ class LiveTap:
             or self._bytes_received >= COPY_BYTES_MAX
         )
         if is_due and (now >= self._next_study_at or is_last_study):
-            began = time.monotonic()
+            study_start = time.monotonic()
             self._study()
-            self._next_study_at = now + max(DELAY_SECONDS, (time.monotonic() - began) / STUDY_SHARE)
+            self._next_study_at = now + max(DELAY_SECONDS, (time.monotonic() - study_start) / STUDY_SHARE)
             if is_last_study:
                 self._drop_copy()
         self._deliver(now - DELAY_SECONDS)

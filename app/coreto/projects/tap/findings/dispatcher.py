@@ -118,6 +118,7 @@ class Watchers:
 
     def _on_reply(self, reply: WireMessage, request: WireMessage) -> None:
         self.replies += 1
+        self.replicas.on_reply(reply)
         self.publishing.subscribing.on_reply(reply, request)
         if reply.payload.format != request.payload.format:
             self.programs.on_crossed_formats(reply, request)

@@ -65,19 +65,22 @@ class ReplicaWatcher:
         """The posts whose copies may still be on their way, each with the time at which it was accepted."""
         self._reported: deque[_Expectation] = deque(maxlen=POSTS_MAX)
         """The reported cases, which a late copy withdraws."""
-        self._accepting_connections: set[int] = set()
-        """The open connections on which a server has accepted a post."""
+        self._serving_connections: set[int] = set()
+        """The open connections on which a client's request was answered. Each server has at least one."""
 
-    def on_accepted(self, post: Post, reply: WireMessage) -> None:
-        self._accepting_connections.add(reply.connection)
+    def on_reply(self, reply: WireMessage) -> None:
+        if reply.receiver.role in ("broker", "client"):
+            self._serving_connections.add(reply.connection)
+
+    def on_accepted(self, post: Post, time: float) -> None:
         if post.text:
-            self._travelling.append((reply.time, post))
+            self._travelling.append((time, post))
 
     def on_copy(self) -> None:
         self.copy_count += 1
 
     def on_closed(self, connection: int) -> None:
-        self._accepting_connections.discard(connection)
+        self._serving_connections.discard(connection)
 
     def check(self, now: float) -> None:
         still_unmet: deque[_Expectation] = deque(maxlen=POSTS_MAX)
@@ -103,9 +106,9 @@ class ReplicaWatcher:
         if not any(server.addresses for server in servers):
             return [_ExpectedAtServer(post, server) for server in servers]
         # Either count alone may be too high. A dead server seems to run on if it was given another's open socket, and a
-        # server with worker threads accepts posts on several connections.
+        # server with worker threads answers on several connections.
         names = {server.alias for server in servers if server.alias}
-        return [_ExpectedArrivals(post, min(len(names), len(self._accepting_connections)))]
+        return [_ExpectedArrivals(post, min(len(names), len(self._serving_connections)))]
 
     def _replicas(self) -> list[Host]:
         """Return the servers that should have every post. Before the part with the reference, servers know nothing of

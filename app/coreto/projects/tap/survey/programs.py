@@ -484,14 +484,18 @@ class _SocketJoiner:
         named = {group for group in groups if any(purpose.target in self._references for purpose, _key in group.names)}
         if not named:
             return set()
-        ports = self._references | {host for host, one in self._socket_by_host.items() if self._is_peer_port(one)}
+        ports = self._references | {host for host, socket in self._socket_by_host.items() if self._is_peer_port(socket)}
         senders = {
             group
             for group in groups
-            if all(one.peer in ports or (one.kind == "PUB" and not one.listens) for one in group.sockets)
+            if all(socket.peer in ports or (socket.kind == "PUB" and not socket.listens) for socket in group.sockets)
         }
-        workers = {group for group in groups if any(one.kind == "REP" and not one.listens for one in group.sockets)}
-        return (senders | workers if named - workers else senders) - named
+        workers = {
+            group for group in groups if any(socket.kind == "REP" and not socket.listens for socket in group.sockets)
+        }
+        has_server_without_worker = bool(named - workers)
+        fragments = senders | workers if has_server_without_worker else senders
+        return fragments - named
 
     def _program(self, group: _SocketGroup, *, is_fragment: bool) -> Program:
         """Describe a group. Sockets of only one purpose, without a name or a start, may be just a part of a program."""

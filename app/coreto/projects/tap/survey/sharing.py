@@ -120,7 +120,11 @@ class SharedAddresses:
             for socket in forgotten:
                 layout.programs.pop(socket.id, None)
         due_ids = [socket.id for socket in sockets if socket.seen_at_byte < bytes_read + piece_size]
-        new_ids = [one for one in due_ids if one.machine in layout.machines and one not in layout.programs]
+        new_ids = [
+            socket_id
+            for socket_id in due_ids
+            if socket_id.machine in layout.machines and socket_id not in layout.programs
+        ]
         if not new_ids:
             return
         groups = join_sockets(self._sockets.by_host, self._election_topic)
