@@ -10,7 +10,6 @@ from coreto.projects.check.program_record import CheckerAction, ProgramRecord, S
 from coreto.projects.check.programs.report import ALL_RULES, RULES
 from coreto.projects.check.programs.server_group_steps import stored_count
 from coreto.projects.check.rules.judging import judge
-from coreto.projects.check.rules.system.catalogue import SYSTEM_RULES
 from tests.projects.check import broken_clients, broken_servers, fragile_clients
 from tests.projects.check.broken_servers import REFERENCE, SERVER, with_announcements, with_further_act
 from tests.projects.check.recordings import act, asked, each, judged, mapped, with_act, without_acts
@@ -78,10 +77,6 @@ def test_program_that_does_the_opposite_or_nothing_is_never_ok(rule):
     assert result_of(rule, OPPOSITES[rule]()) in ("wrong", "fragile")
     started = [CheckerAction(time=0.0, name=name) for name in ("started", "several")]
     assert result_of(rule, ProgramRecord(tuple(started))) != "ok"
-
-
-def test_every_system_rule_but_the_first_two_names_a_defect_that_the_tests_plant():
-    assert [number for number, rule in SYSTEM_RULES.items() if not rule.planted_defect] == ["P1", "P2"]
 
 
 @pytest.mark.parametrize("case", UNSEEN)

@@ -123,7 +123,7 @@ def _check_class(folder: Path, outputs: Outputs, options: argparse.Namespace) ->
     plan = ClassPlan(
         job=shared_job(options), setup=_setup(options), part=options.part, members=read_members(options.members)
     )
-    check = ClassCheck(plan, outputs.folder, _judge_and_save, _progress_printer(options), again=options.again)
+    check = ClassCheck(plan, outputs.folder, _judge_and_save, _progress_printer(options), ignores_saved=options.again)
     try:
         return check.run(folder, options.jobs)
     except KeyboardInterrupt:

@@ -27,8 +27,8 @@ def test_checker_gives_no_false_verdict_on_randomly_varied_projects(seed):
 
 
 def test_each_system_rule_has_a_planted_defect_that_violates_it():
-    removals = {one.name: one.breaks for one in variation.REMOVALS}
-    assert [rule.number for rule in RULES if rule.number not in removals.get(rule.planted_defect, ())] == ["P1", "P2"]
+    broken = {number for removal in variation.REMOVALS for number in removal.breaks}
+    assert [rule.number for rule in RULES if rule.number not in broken] == ["P1", "P2"]
 
 
 def test_system_without_a_coordinator_fails_the_sync_election_and_announcement_rules():

@@ -179,9 +179,8 @@ def _is_named_like_section(submission: Submission) -> bool:
         names = {file.parts[1] for file in files if len(file.parts) > 1}
     numbers = {match[1] for name in names if (match := _GROUP_NUMBER.match(name))}
     students = {upload.student for upload in uploads_in(submission.name, names, _may_be_project).values()}
-    is_section_name = _SECTION_NAME.fullmatch(submission.name) and not _GROUP_NUMBER.search(
-        submission.name
-    )  # not turma_g1
+    # `turma_g1` begins like a section, but is a group.
+    is_section_name = _SECTION_NAME.fullmatch(submission.name) and not _GROUP_NUMBER.search(submission.name)
     return bool(is_section_name) or len(numbers) > 1 or len(students) > 1
 
 
@@ -253,7 +252,7 @@ def find_submissions(folder: Path) -> tuple[list[Submission], list[str]]:
             submissions.append(_whole_submission(path))
         else:
             ignored_names.append(_valid_text(path.name))
-    submissions += [_submission_of(student, folder, own) for student, own in uploads_by_student.items()]
+    submissions += [_submission_of(student, folder, entries) for student, entries in uploads_by_student.items()]
     submissions.sort(
         key=lambda submission: natural_sort_key(submission.name if submission.uploads else submission.path.name)
     )
@@ -348,38 +347,38 @@ def content_digest(folder: Path) -> str:
 def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str], *, may_guess: bool = True) -> Path:
     """Pick one candidate, appending any note about the choice to `notes`."""
     current = [file for file in files if not is_in_backup_folder(file / "x") and not is_build_output(file)] or files
-    chosen = choose(current, folder, part).file
+    winner = choose(current, folder, part).file
     if not may_guess:
-        rank = preference(chosen, folder, part)
-        tied = [file for file in current if file != chosen and preference(file, folder, part) == rank]
-        if rivals := [file for file in tied if _is_other_project(file, chosen, folder)]:
-            names = name_list(sorted(file.as_posix() for file in (chosen, *rivals)))
+        rank = preference(winner, folder, part)
+        tied = [file for file in current if file != winner and preference(file, folder, part) == rank]
+        if other_projects := [file for file in tied if _is_other_project(file, winner, folder)]:
+            names = name_list(sorted(file.as_posix() for file in (winner, *other_projects)))
             sentence = _("Any of these may be the project: {files}. Remove the others.", files=names)
             raise AmbiguousError(f"{sentence} {_(_IF_SECTION)}")
-    if others := name_list([file.as_posix() for file in files if file != chosen]):
-        notes.append(_("{file} was used rather than {others}.", file=printable(chosen.as_posix(), 100), others=others))
-    if _(_IF_SECTION) not in notes and any(_may_be_another_groups(file, chosen) for file in current):
+    if others := name_list([file.as_posix() for file in files if file != winner]):
+        notes.append(_("{file} was used rather than {others}.", file=printable(winner.as_posix(), 100), others=others))
+    if _(_IF_SECTION) not in notes and any(_may_be_another_groups(file, winner) for file in current):
         notes.append(_(_IF_SECTION))
-    return chosen
+    return winner
 
 
-def _may_be_another_groups(file: Path, chosen: Path) -> bool:
+def _may_be_another_groups(file: Path, winner: Path) -> bool:
     """Whether two projects lie in separate folders or archives, whose names don't suggest parts of one project."""
-    different_names = next((names for names in zip(file.parts, chosen.parts, strict=False) if len(set(names)) > 1), ())
-    is_own_place = (name not in (file.name, chosen.name) or archive_ending(Path(name)) for name in different_names)
+    different_names = next((names for names in zip(file.parts, winner.parts, strict=False) if len(set(names)) > 1), ())
+    is_own_place = (name not in (file.name, winner.name) or archive_ending(Path(name)) for name in different_names)
     is_part = (says("piece of a project", Path(name).stem) for name in different_names)
     return bool(different_names) and all(is_own_place) and not any(is_part)
 
 
-def _is_other_project(file: Path, chosen: Path, folder: Path) -> bool:
+def _is_other_project(file: Path, winner: Path, folder: Path) -> bool:
     """Numbered folders are parts or versions of one project, so the last one counts. Identical copies are one."""
     if not archive_ending(file):
-        file, chosen = file.parent, chosen.parent
-    if re.sub(r"\d+", "", str(file)) == re.sub(r"\d+", "", str(chosen)):
+        file, winner = file.parent, winner.parent
+    if re.sub(r"\d+", "", str(file)) == re.sub(r"\d+", "", str(winner)):
         return False
     if archive_ending(file):
-        return not filecmp.cmp(folder / file, folder / chosen, shallow=False)
-    return content_digest(folder / file) != content_digest(folder / chosen)
+        return not filecmp.cmp(folder / file, folder / winner, shallow=False)
+    return content_digest(folder / file) != content_digest(folder / winner)
 
 
 def _valid_text(name: str) -> str:

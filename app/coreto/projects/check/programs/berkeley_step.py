@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import math
 import time
+from collections.abc import Iterator
 from typing import Any
 
 import zmq
@@ -134,9 +135,7 @@ class BerkeleyStep:
 
     def _watch_followers(self, leads_before: dict[ProgramCaller, float], stand_in: StandInCoordinator) -> float:
         """Send messages until a follower's timestamps move. Return by how many seconds, or 0 if none does."""
-        deadline = self._recorder.deadline(self._recorder.scaled_timeout(CLOCK_SECONDS))
-        round_count = 0
-        while not deadline.is_over:
+        for _round in self._rounds():
             is_last_round = stand_in.time_request_count > ANSWERS_PER_FOLLOWER * len(leads_before)
             for follower, lead_before in leads_before.items():
                 lead = self._lead_of(follower)
@@ -144,35 +143,32 @@ class BerkeleyStep:
                     return lead - lead_before
             if is_last_round:
                 break
-            round_count += 1
-            if round_count > 2 * self._sync_interval:  # this server counts seconds instead of messages
-                self._recorder.pause(ASK_AGAIN_SECONDS)
         return 0.0
 
     def _is_asked_again(self, followers: list[ProgramCaller], stand_in: StandInCoordinator) -> bool:
         """Send messages until there are more time requests than followers, which shows that one has asked twice."""
-        deadline = self._recorder.deadline(self._recorder.scaled_timeout(CLOCK_SECONDS))
-        round_count = 0
-        while stand_in.time_request_count <= len(followers):
-            if deadline.is_over:
-                return False
+        for _round in self._rounds():
+            if stand_in.time_request_count > len(followers):
+                break
             for follower in followers:
                 self._lead_of(follower)
+        return stand_in.time_request_count > len(followers)
+
+    def _rounds(self) -> Iterator[None]:
+        """Pace the rounds of messages to the followers, until `CLOCK_SECONDS` have passed."""
+        deadline = self._recorder.deadline(self._recorder.scaled_timeout(CLOCK_SECONDS))
+        round_count = 0
+        while not deadline.is_over:
+            yield
             round_count += 1
             if round_count > 2 * self._sync_interval:  # this server counts seconds instead of messages
                 self._recorder.pause(ASK_AGAIN_SECONDS)
-        return True
 
     def _lead_of(self, follower: ProgramCaller) -> float | None:
-        """Send a message, and return how many seconds the reply's timestamp is ahead, whatever its time zone.
-
-        No other rule judges this message, because the stand-in's replies may upset a correct server.
-        """
+        """Send a message, and return how many seconds the reply's timestamp is ahead, whatever its time zone."""
         if not follower.is_alive:
             return None
-        group = self._group
-        fields = {"user": group.user, "channel": group.channel, "message": group.token()}
-        reply = follower.ask_unspecified(follower.sender.encode_request("publish", fields, follower.sender.clock))
+        reply = self._group.publish_unjudged(follower)
         now = time.time()
         seconds = seconds_of({**reply.fields, **reply.data}.get("timestamp"), now) if reply else None
         return None if seconds is None else math.remainder(seconds - now, ZONE_SECONDS)

@@ -79,8 +79,7 @@ class RelayedElectionStep:
             if deadline.is_over:
                 return False
             for caller in group.live_callers():
-                fields = {"user": group.user, "channel": group.channel, "message": group.token()}
-                caller.ask_unspecified(caller.sender.encode_request("publish", fields, caller.sender.clock))
+                group.publish_unjudged(caller)
         return True
 
     def _with_forwarders(self, row: dict[str, Any]) -> dict[str, Any]:

@@ -27,7 +27,7 @@ from pathlib import Path
 
 from coreto.net.sockets import Context
 from coreto.projects.check.dialects import coordinator_in, listed_names
-from coreto.projects.check.program_record import ProgramMessage, ProgramRecord, topic_of
+from coreto.projects.check.program_record import DecodedFrame, ProgramMessage, ProgramRecord, topic_of
 from coreto.projects.check.programs.network import refused_connections
 from coreto.projects.check.programs.recorder import CheckRecorder, StuckError
 from coreto.projects.check.programs.report import CheckJob
@@ -175,6 +175,11 @@ class ServerGroup:
         """Send a message; return its unique word, or an empty string if it was not accepted."""
         token = self.token()
         return token if caller.accepts("publish", user=self.user, channel=self.channel, message=token) else ""
+
+    def publish_unjudged(self, caller: ProgramCaller) -> DecodedFrame | None:
+        """Send a message that no rule judges, for a step whose stand-ins may upset a correct server."""
+        fields = {"user": self.user, "channel": self.channel, "message": self.token()}
+        return caller.ask_unspecified(caller.sender.encode_request("publish", fields, caller.sender.clock))
 
     def register_names_everywhere(self) -> None:
         """Register the user and channel with every copy, so that each accepts messages even without replication."""
@@ -411,7 +416,7 @@ class GroupSteps:
                 [number for number in all_copies if number not in victims]
             )
             killed += more_killed
-        followed = self._await_following(announcements, time_exchange)
+        was_followed = self._await_following(announcements, time_exchange)
         if announcements and coordinator_in(announcements[0]):  # a slower survivor may have announced itself meanwhile
             later = _announcements(recorder.snapshot(), announcements[-1].time)
             announcements += [message for message in later if coordinator_in(message) not in killed]
@@ -424,7 +429,7 @@ class GroupSteps:
             seconds=seconds,
             doubt=max(doubts, default=""),
             called="yes" if group.sniffer.has_election_request(recorder.snapshot()) else "",
-            followed=followed,
+            followed=was_followed,
         )
 
     def _await_following(self, announcements: Sequence[ProgramMessage], earlier_exchange: str) -> str:

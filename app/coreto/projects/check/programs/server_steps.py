@@ -181,8 +181,8 @@ class ServerSteps:
         for number in group.callers:
             group.stop(number, gently=not was_saved)
         has_grown = file_sizes(root) != sizes
-        words = {"users": group.user, "channels": group.channel, "messages": token}
-        saved = ",".join(kind for kind, word in words.items() if word and is_on_disk(root, word))
+        word_by_kind = {"users": group.user, "channels": group.channel, "messages": token}
+        saved = ",".join(kind for kind, word in word_by_kind.items() if word and is_on_disk(root, word))
         group.restart_exited()
         lost_kind = self._first_incomplete_list()
         deadline = recorder.deadline(recorder.scaled_timeout(SAVE_SECONDS) / 2)

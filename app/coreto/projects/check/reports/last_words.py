@@ -57,13 +57,12 @@ def last_words(report: CheckReport) -> list[LastWords]:
     chosen_ends = list(first_by_error.values())[:ERRORS_SHOWN]
     if not chosen_ends:
         chosen_ends = [end for end in ends if not end.reason and (end.lines or is_stuck)][:1]
-    words = [
-        LastWords(
-            end.program, end.error, _step(report.record.entries, end) if end.reason or is_stuck else "", end.lines
-        )
-        for end in chosen_ends
-    ]
-    return [one for one in words if one.step or one.lines]
+    endings = []
+    for end in chosen_ends:
+        step = _step(report.record.entries, end) if end.reason or is_stuck else ""
+        if step or end.lines:
+            endings.append(LastWords(end.program, end.error, step, end.lines))
+    return endings
 
 
 def _step(entries: Sequence[AnyEntry], end: Exited) -> str:

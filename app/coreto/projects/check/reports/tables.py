@@ -107,10 +107,9 @@ def subjects(groups: Sequence[GroupResults]) -> list[Subject]:
 def folder_csv(groups: Sequence[GroupResults], weights: Weights, *, excel: bool = False) -> str:
     """Return the results table as CSV. `excel` formats it for a spreadsheet, with translated headings."""
     rules = rules_in(groups)
-    first_rules = FIRST_RULES
     name, *totals = _HEADINGS
-    columns = [name, *(rule for rule in rules if rule in first_rules), *totals]
-    columns += [rule for rule in rules if rule not in first_rules]
+    columns = [name, *(rule for rule in rules if rule in FIRST_RULES), *totals]
+    columns += [rule for rule in rules if rule not in FIRST_RULES]
     heads = [_(_HEADINGS[column]) if excel and column in _HEADINGS else column for column in columns]
     cells = [_cells(group, weights) for group in groups]
     return table_csv([heads, *([row.get(column) for column in columns] for row in cells)], excel=excel)

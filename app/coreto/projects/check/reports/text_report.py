@@ -237,10 +237,10 @@ def _system_lines(report: SystemReport) -> Iterator[str]:
 
 
 def _program_lines(report: CheckReport) -> Iterator[str]:
-    for words in last_words(report):
-        yield words.heading
-        yield from (f"{INDENT}{sentence}" for sentence in (words.error, words.step) if sentence)
-        yield from (f"{INDENT}│ {line}" for line in words.lines)
+    for ending in last_words(report):
+        yield ending.heading
+        yield from (f"{INDENT}{sentence}" for sentence in (ending.error, ending.step) if sentence)
+        yield from (f"{INDENT}│ {line}" for line in ending.lines)
         yield ""
     for action in report.record.actions("dialled")[:1]:
         yield f"{MARKS['fragile']} " + _(

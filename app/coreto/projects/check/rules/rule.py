@@ -63,8 +63,6 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     advice: str = ""
     """What a programmer should do to follow the rule. A program's report shows only the violation's own `fix`."""
     example: str = ""
-    planted_defect: str = ""
-    """For system rules: the defect that the tests inject into a correct system to verify that this rule detects it."""
     result: Result = "wrong"
     """The usual result if the rule is broken."""
     excluded_by_requirement: str = ""

@@ -166,8 +166,8 @@ def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
             yield Violation(sentence, call.evidence, requirement="envelope", blocks=False, fix=_(USE_ENVELOPE))
 
 
-def _has_name(listed: CheckerAction) -> bool:
-    return listed.details["name"] in (listed_names(body_of(listed.evidence[-1])) or ())
+def _has_name(listing: CheckerAction) -> bool:
+    return listing.details["name"] in (listed_names(body_of(listing.evidence[-1])) or ())
 
 
 def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
@@ -272,11 +272,11 @@ def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
             yield Violation(sentence, evidence, "clock", requirement=requirement, fix=_(S3.advice))
     exit_times = [entry.time for entry in record.entries if isinstance(entry, Exited)]
     for (earlier, earlier_reply), (later, later_reply) in pairwise(_answered_calls(record)):
-        before, asked, after = (
+        before, requested, after = (
             number_at(content) or 0 for content in (earlier_reply, body_of(later.request), later_reply)
         )
         was_restarted = any(earlier.request.time < time < later.request.time for time in exit_times)
-        if earlier.request.program == later.request.program and asked < after < before and not was_restarted:
+        if earlier.request.program == later.request.program and requested < after < before and not was_restarted:
             sentence = _(
                 "After a request with a lower clock value, the clock went back from {before} to {after}.",
                 before=before,
@@ -466,8 +466,8 @@ def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
     if lost_kind and action.details["doubt"]:
         reason = action.details["doubt"]
         raise NotSeenError(_("The program may need something that its container provides: {reason}", reason=reason))
-    for listed in record.actions("listed"):
-        if listed.details["service"] == lost_kind and not _has_name(listed):
+    for listing in record.actions("listed"):
+        if listing.details["service"] == lost_kind and not _has_name(listing):
             raise NotSeenError(_("The reply to '{service}' was wrong even before the restart.", service=lost_kind))
     saved = action.details.get("saved", "")
     if lost_kind in saved.split(","):

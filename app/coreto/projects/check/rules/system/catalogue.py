@@ -2,7 +2,7 @@
 
 Each entry has a rule's texts, and names the function that judges it. `rules.rule.Rule` explains the fields. The strings
 in `requirements` are keys of an edition's file. Those in `findings` and `contradicted_by` are codes of the tap's
-findings, and `planted_defect` names a faulty system that the tests build.
+findings.
 """
 
 from __future__ import annotations
@@ -61,7 +61,6 @@ RULES: tuple[SystemRule, ...] = (
         advice=N_(
             "add services or replicas to the compose file; a client that waits for user input does not count as a bot"
         ),
-        planted_defect="OneServer",
         findings=("exited",),
     ),
     Rule(
@@ -77,7 +76,6 @@ RULES: tuple[SystemRule, ...] = (
         ),
         why=N_("A REQ socket that gets no reply can never send again."),
         advice=N_("send exactly one reply to every request, even after an error"),
-        planted_defect="MuteServer",
         findings=(*_CONNECTING, "no_server", "unanswered", *LOST_REQUESTS),
         about_roles=("client", "broker", "server"),
         counts_messages=True,
@@ -92,7 +90,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("login",),
         why=N_("Without a login, the servers do not know their users."),
         advice=N_("send the login first, and retry until it succeeds"),
-        planted_defect="NoLogin",
         counts_messages=True,
     ),
     Rule(
@@ -105,7 +102,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("create", "list"),
         why=N_("A channel that is not listed cannot be found by other users."),
         advice=N_("add each new channel to the list that the server returns"),
-        planted_defect="NotListed",
     ),
     Rule(
         number="P7",
@@ -117,7 +113,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("users",),
         why=N_("Without the list, users don't know who they can send direct messages to."),
         advice=N_("return every name that has logged in"),
-        planted_defect="NoUsers",
     ),
     Rule(
         number="P8",
@@ -127,7 +122,6 @@ RULES: tuple[SystemRule, ...] = (
         unexamined=N_("field values, messages between servers, and the structure of publications"),
         why=N_("If the names differ, your programs cannot talk to another group's."),
         advice=N_("use the service and field names from the assignment"),
-        planted_defect="OtherService",
     ),
     Rule(
         number="P9",
@@ -139,7 +133,6 @@ RULES: tuple[SystemRule, ...] = (
             "use the same binary serialisation library for all messages, including those sent to the reference or "
             "published on 'servers'"
         ),
-        planted_defect="Json",
         findings=("mixed_formats",),
     ),
     Rule(
@@ -150,7 +143,6 @@ RULES: tuple[SystemRule, ...] = (
         unexamined=N_("whether each timestamp is the exact send time"),
         why=N_("Without the send time, you cannot see delays or the order of events."),
         advice=N_("send every message through one function, and set the timestamp there"),
-        planted_defect="ReplyWithoutTimestamp",
     ),
     Rule(
         number="P11",
@@ -162,7 +154,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("login", "create", "list", "publish"),
         why=N_("Data kept only in memory is lost when the server restarts."),
         advice=N_("write each login and channel to a file in a volume, and read that file at startup"),
-        planted_defect="StoresNoLogin",
     ),
     Rule(
         number="P12",
@@ -173,7 +164,6 @@ RULES: tuple[SystemRule, ...] = (
         unexamined=N_("files in which the checker found none of its data"),
         why=N_("Servers that write to the same file overwrite each other's data."),
         advice=N_("give each server its own volume, or include the server's name in its file name"),
-        planted_defect="OneFile",
     ),
     Rule(
         number="P13",
@@ -185,7 +175,6 @@ RULES: tuple[SystemRule, ...] = (
         advice=N_(
             "run a proxy in its own container; servers connect to its XSUB port, and subscribers to its XPUB port"
         ),
-        planted_defect="SwappedPorts",
         findings=("wrong_socket", "refused", "unresolved"),
         about_roles=("proxy",),
         counts_messages=True,
@@ -201,7 +190,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("publish", "post"),
         why=N_("A subscriber gets only the publications whose first frame begins with its topic."),
         advice=N_("publish each accepted message with the channel's name as the first frame"),
-        planted_defect="PublishesNothing",
         findings=("wrong_socket", "wrong_topic", *LOST_PUBLICATIONS, "no_publisher"),
         counts_messages=True,
     ),
@@ -218,7 +206,6 @@ RULES: tuple[SystemRule, ...] = (
             "publish the message with the recipient's name as its topic, and reply with an error if that user is "
             "unknown"
         ),
-        planted_defect="DropsDirect",
         counts_messages=True,
     ),
     Rule(
@@ -232,7 +219,6 @@ RULES: tuple[SystemRule, ...] = (
         contradicted_by=("no_subscription",),
         why=N_("A SUB socket without a subscription receives nothing."),
         advice=N_("subscribe to the name of a channel from the list"),
-        planted_defect="NoSubscription",
         findings=("wrong_socket", "no_subscription", "wrong_topic", *LOST_PUBLICATIONS),
         counts_messages=True,
     ),
@@ -246,7 +232,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("post",),
         why=N_("The log is the only place where you can see that a publication arrived."),
         advice=N_("print the channel, the text, and the send and receive times, and flush the output (`python -u`)"),
-        planted_defect="NoDisplay",
         excluded_by_requirement="envelope",
     ),
     Rule(
@@ -259,7 +244,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("create", "list"),
         why=N_("When every client is a bot, nobody else will create channels."),
         advice=N_("if the list is too short, create a channel whose name is not in it"),
-        planted_defect="CreatesNothing",
         counts_messages=True,
     ),
     Rule(
@@ -272,7 +256,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("publish",),
         why=N_("The bots' messages trigger heartbeats, time requests and replication."),
         advice=N_("loop forever: pick a channel, then send the whole series of messages to it"),
-        planted_defect="OneMessageACycle",
         findings=("exited", "silent"),
         about_roles=("client",),
         counts_messages=True,
@@ -287,7 +270,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("publish",),
         why=N_("A publication only reaches clients that are listening at the time; the file is the only history."),
         advice=N_("append each message to the server's own file before replying"),
-        planted_defect="StoresNoMessage",
     ),
     Rule(
         number="P21",
@@ -296,7 +278,6 @@ RULES: tuple[SystemRule, ...] = (
         judge=clocks.has_clock,
         why=N_("A message without the logical clock breaks the chain of cause and effect."),
         advice=N_("send every message through one function, and add the clock there"),
-        planted_defect="PostWithoutClock",
     ),
     Rule(
         number="P22",
@@ -308,7 +289,6 @@ RULES: tuple[SystemRule, ...] = (
         contradicted_by=("clock_fell",),
         why=N_("Two events in the same program cannot be ordered if they have the same clock value."),
         advice=N_("add 1 to your own counter before sending each message, including publications"),
-        planted_defect="NeverTicks",
         findings=("clock_fell",),
     ),
     Rule(
@@ -324,7 +304,6 @@ RULES: tuple[SystemRule, ...] = (
             "for every incoming message, including replies, set your counter to the larger of its current value and "
             "the received one"
         ),
-        planted_defect="DeafBot",
         findings=("clock_ignored",),
     ),
     Rule(
@@ -338,7 +317,6 @@ RULES: tuple[SystemRule, ...] = (
         contradicted_by=("same_name",),
         why=N_("An election needs a different rank for each server."),
         advice=N_("give each server a unique name, and have the reference assign the next number to each new name"),
-        planted_defect="OneRank",
         findings=(*_CONNECTING, "same_name", "unanswered", *LOST_REQUESTS),
         about_roles=("reference",),
         counts_messages=True,
@@ -355,7 +333,6 @@ RULES: tuple[SystemRule, ...] = (
             "store the time of each server's last heartbeat, and only list the names and ranks of servers with a "
             "recent one"
         ),
-        planted_defect="NeverRemoves",
         findings=("same_name",),
         about_roles=("reference",),
     ),
@@ -370,7 +347,6 @@ RULES: tuple[SystemRule, ...] = (
         contradicted_by=("no_heartbeat",),
         why=N_("Without heartbeats, the reference cannot tell whether a server is up or down."),
         advice=N_("count client messages, and send the server's name to the reference at the required interval"),
-        planted_defect="NoHeartbeat",
         findings=("no_heartbeat", "unanswered", *LOST_REQUESTS),
         about_roles=("reference",),
         counts_messages=True,
@@ -391,7 +367,6 @@ RULES: tuple[SystemRule, ...] = (
         advice=N_(
             "have each server listen on its own port, and send the request directly to the coordinator, with a timeout"
         ),
-        planted_defect="NeverAsksTime",
         findings=(*_CONNECTING, "unanswered", *LOST_REQUESTS, "two_coordinators"),
         about_roles=("server",),
         counts_messages=True,
@@ -405,7 +380,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("election", "announcement"),
         why=N_("Without an election, one crash stops clock synchronisation for all servers."),
         advice=N_("when the coordinator times out, contact the other servers and choose among those that respond"),
-        planted_defect="NoCoordinator",
         findings=(*_CONNECTING, "unanswered", *LOST_REQUESTS),
         about_roles=("server",),
         counts_messages=True,
@@ -419,7 +393,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("announcement",),
         why=N_("The other servers learn of the new coordinator only from its announcement."),
         advice=N_("after every election, publish the winner's name on the topic 'servers'"),
-        planted_defect="AnnouncesElsewhere",
         findings=("wrong_topic", *LOST_PUBLICATIONS, "no_publisher"),
         about_roles=("server",),
         counts_messages=True,
@@ -434,7 +407,6 @@ RULES: tuple[SystemRule, ...] = (
         contradicted_by=("two_coordinators",),
         why=N_("With two coordinators, the servers set their clocks to different times."),
         advice=N_("have each server call an election at startup, once its sockets have had a moment to connect"),
-        planted_defect="ReturnsAsCoordinator",
         findings=("two_coordinators",),
         about_roles=("server",),
     ),
@@ -451,7 +423,6 @@ RULES: tuple[SystemRule, ...] = (
             "losing its data."
         ),
         advice=N_("send every login, channel and message to the other servers, and have them store it"),
-        planted_defect="NoCopies",
         findings=(*_CONNECTING, "unheard", "wrong_topic", *LOST_PUBLICATIONS),
         about_roles=("server",),
     ),
@@ -464,7 +435,6 @@ RULES: tuple[SystemRule, ...] = (
         purposes=("copy", "publish"),
         why=N_("Data replicated while a server is down never reaches that server."),
         advice=N_("have each server fetch the data from another server at startup"),
-        planted_defect="NoCatchUp",
     ),
     Rule(
         number="P33",
@@ -479,7 +449,6 @@ RULES: tuple[SystemRule, ...] = (
             "give each request a timeout and retry it on a new socket; a server must never wait forever for another "
             "server"
         ),
-        planted_defect="BotsGiveUp",
         findings=("unanswered", *LOST_REQUESTS, "exited"),
         about_roles=("client",),
         counts_messages=True,
@@ -493,7 +462,6 @@ RULES: tuple[SystemRule, ...] = (
         unexamined=N_("the other fields of a message, such as its timestamp"),
         why=N_("The teacher follows the exchange of messages in the output of `docker compose up`."),
         advice=N_("print the whole message in the functions that send and receive, and flush the output (`python -u`)"),
-        planted_defect="QuietServer",
     ),
     Rule(
         number="P35",
@@ -503,7 +471,6 @@ RULES: tuple[SystemRule, ...] = (
         unexamined=N_("whether the programs are written in different languages"),
         why=N_("Each member writes a client and a server, and all of them must run together."),
         advice=N_("in the compose file, define two instances of each member's client and server"),
-        planted_defect="TooFewForTwoMembers",
         findings=("exited",),
     ),
 )
