@@ -7,6 +7,7 @@ import sys
 import pytest
 
 from coreto.projects.check.editions import BUILT_IN, EditionError, built_in_text, read_edition
+from coreto.texts.toml_file import TomlError
 
 pytestmark = pytest.mark.processes
 
@@ -73,7 +74,7 @@ def test_copy_of_a_built_in_assignment_file_loads_identically(tmp_path):
     ],
 )
 def test_invalid_custom_edition_is_refused_with_its_line_and_cause(tmp_path, text, line, cause):
-    with pytest.raises(EditionError, match=rf"2027\.toml:{line}: .*{cause}"):
+    with pytest.raises(TomlError, match=rf"2027\.toml:{line}: .*{cause}"):
         read_edition(own(tmp_path, text))
 
 

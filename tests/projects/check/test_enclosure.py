@@ -11,12 +11,13 @@ from coreto.cli import main
 from coreto.launcher.program.unpacked import system_environment
 from coreto.net import sandbox
 from coreto.net.sandbox_contents import listed_variables, needed_paths
-from coreto.projects.check.programs.check_file import SubmissionError, read_check_file
+from coreto.projects.check.programs.check_file import read_check_file
 from coreto.projects.check.programs.copies import copy_folder
 from coreto.projects.check.programs.network import dns_answer
 from coreto.projects.check.programs.report import CheckJob, Recipe
 from coreto.projects.check.programs.runner import run_enclosed
 from coreto.projects.check.programs.shell import CommandError, runnable_command, split_command
+from coreto.texts.toml_file import TomlError
 from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
 from tests.projects.check.students import require_enclosure
 
@@ -216,7 +217,7 @@ def test_programs_do_not_inherit_the_standalone_executables_libraries(monkeypatc
 )
 def test_invalid_check_toml_is_refused_with_its_line(tmp_path, text, cause):
     (tmp_path / "check.toml").write_text(f"[client]\n{text}\n")
-    with pytest.raises(SubmissionError, match=cause):
+    with pytest.raises(TomlError, match=cause):
         read_check_file(tmp_path)
 
 

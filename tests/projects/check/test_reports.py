@@ -11,7 +11,7 @@ from coreto.journal.traffic_events import Sent
 from coreto.output.line_wrapping import fit_line
 from coreto.output.spreadsheet import table_csv
 from coreto.projects.check.classes.grades import Grade, grade_of
-from coreto.projects.check.programs.report import CheckReport, exit_status
+from coreto.projects.check.programs.report import CheckReport
 from coreto.projects.check.reports.drawing import events_of, picture_of_verdict
 from coreto.projects.check.reports.formats import (
     FormatError,
@@ -23,6 +23,7 @@ from coreto.projects.check.reports.formats import (
 from coreto.projects.check.reports.pages import report_page
 from coreto.projects.check.reports.text_report import report_lines
 from coreto.texts import LANGUAGES, speaking
+from coreto.texts.toml_file import TomlError
 from tests.projects.check.broken_clients import BROKEN
 from tests.projects.check.recordings import good, judged
 from tests.support.widths import COLUMNS, too_wide
@@ -100,8 +101,7 @@ def test_undecided_rule_gives_no_final_score_and_exit_status_3(report):
         CheckReport("client", 1, error_text="no build"),
         CheckReport("client", 1, judged("client", good("client"))),
     )
-    cases = ([], [broken], [good_one, broken], [report, broken], [good_one])
-    assert [exit_status(reports) for reports in cases] == [3, 3, 3, 1, 0]
+    assert [one.exit_status for one in (CheckReport("client", 1), broken, report, good_one)] == [3, 3, 1, 0]
 
 
 @pytest.mark.parametrize(("result", "points"), [("ok", 3), ("fragile", 3), ("differs", 3), ("wrong", 0)])
@@ -126,7 +126,7 @@ def test_table_cells_are_escaped_and_open_in_a_brazilian_spreadsheet():
 @pytest.mark.parametrize("text", ["", "C6 = nan", "C6 = -1", "C6 = 0", "C99 = 1", "C6 = 1\nc6 = 2", "C6 = true"])
 def test_invalid_weights_are_refused(tmp_path, text):
     (tmp_path / "points.toml").write_text(text)
-    with pytest.raises(FormatError, match=r"points\.toml"):
+    with pytest.raises((FormatError, TomlError), match=r"points\.toml"):
         read_weights(str(tmp_path / "points.toml"))
 
 

@@ -23,6 +23,7 @@ from coreto.projects.check.system.engine_run import SystemSetup
 from coreto.projects.check.system.record import Record, encode_record, read_record
 from coreto.projects.check.system.report import judge
 from coreto.texts import ExplainedError
+from coreto.texts.toml_file import TomlError
 from tests.projects.check.system.simulation import recorded
 
 pytestmark = pytest.mark.processes
@@ -267,7 +268,7 @@ def test_changing_a_groups_member_count_reruns_only_that_group(check_class, tmp_
     assert "not in the class: no one." in capsys.readouterr().out
     assert read_members("2").of("any") == 2
     for wrong in ("0", "-1", "9" * 5000, "absent.toml"):
-        with pytest.raises(SubmissionError):
+        with pytest.raises((SubmissionError, TomlError)):
             read_members(wrong)
 
 

@@ -10,14 +10,13 @@ import argparse
 import sys
 import tempfile
 import threading
-from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
 from coreto.cli.printing import fail, say, show_lines
-from coreto.cli.projects.check_program import shared_job, write_reports
+from coreto.cli.projects.check_program import INPUT_ERRORS, progress_printer, shared_job, write_reports
 from coreto.cli.statuses import USAGE
 from coreto.cli.viewing.journal_output import header
 from coreto.exercises.submissions.archives import ArchiveError, archive_ending
@@ -33,7 +32,7 @@ from coreto.projects.check.classes.decisions import DecisionsError, read_decisio
 from coreto.projects.check.classes.group import GroupResults, class_status
 from coreto.projects.check.classes.members import read_members
 from coreto.projects.check.classes.submissions import open_project
-from coreto.projects.check.editions import Edition, EditionError, read_edition
+from coreto.projects.check.editions import Edition, read_edition
 from coreto.projects.check.programs.check_file import SubmissionError
 from coreto.projects.check.reports import tables
 from coreto.projects.check.reports.drawing import with_pictures
@@ -48,14 +47,14 @@ from coreto.projects.check.system.report import SystemReport, judge
 from coreto.projects.tap.corrections import NO_CORRECTIONS, Corrections
 from coreto.projects.tap.files import CORRECTIONS_FILE, read_corrections
 from coreto.texts import _
-from coreto.texts.toml_file import TomlError, read_toml_file
+from coreto.texts.toml_file import read_toml_file
 from coreto.texts.user_text import file_in
 
 SYSTEM_EDITION = "2026"
 """The default for whole systems: the edition that the course has now."""
 CONTAINER_MIB_MIN = 1024
 """A container may hold a compiler or a Java machine, and so needs more than a single program."""
-_INPUT_ERRORS = (ArchiveError, DecisionsError, EditionError, FormatError, SubmissionError, TomlError)
+_INPUT_ERRORS = (*INPUT_ERRORS, ArchiveError, DecisionsError)
 
 
 def run_system(options: argparse.Namespace) -> int:
@@ -98,7 +97,7 @@ def run_folder(options: argparse.Namespace) -> int:
         _refuse_unwritable(options)
         gradebook = Gradebook(read_class(folder) if is_saved else _check_class(folder, outputs, options), outputs)
         if is_saved:
-            _progress_printer(options)(
+            progress_printer(options)(
                 _("These are saved results. To check again, run the command on the original submissions.")
             )
         gradebook.write(say)
@@ -123,7 +122,7 @@ def _check_class(folder: Path, outputs: Outputs, options: argparse.Namespace) ->
     plan = ClassPlan(
         job=shared_job(options), setup=_setup(options), part=options.part, members=read_members(options.members)
     )
-    check = ClassCheck(plan, outputs.folder, _judge_and_save, _progress_printer(options), ignores_saved=options.again)
+    check = ClassCheck(plan, outputs.folder, _judge_and_save, progress_printer(options), ignores_saved=options.again)
     try:
         return check.run(folder, options.jobs)
     except KeyboardInterrupt:
@@ -175,7 +174,7 @@ def _check_system(path: Path, options: argparse.Namespace) -> tuple[GroupResults
             )
         prepare_results(results_folder)
         setup = msgspec.structs.replace(setup, file=options.file or str(project.compose))
-        record = record_system(project.root, setup, _progress_printer(options), threading.Event())
+        record = record_system(project.root, setup, progress_printer(options), threading.Event())
     record.name = path.name
     notes = () if options.file else tuple(project.notes)
     return GroupResults(path.name, notes=notes, system=_judge_and_save(record, results_folder)), results_folder
@@ -247,12 +246,6 @@ def _setup(options: argparse.Namespace) -> SystemSetup:
 def _results_folder(path: Path, options: argparse.Namespace) -> Path:
     name = path.name[: len(path.name) - len(archive_ending(path))]
     return Path(options.out or f"{name}-check")
-
-
-def _progress_printer(options: argparse.Namespace) -> Callable[[str], None]:
-    if options.json:
-        return lambda _line: None
-    return lambda line: say(f"… {line}")
 
 
 def _refuse_unwritable(options: argparse.Namespace) -> None:

@@ -42,9 +42,10 @@ PROJECT_FLAGS = ("--file", "--profile", "--publish", "--seconds", "--time-limit"
 
 
 def run_tap(options: argparse.Namespace) -> int:
-    if Path(options.place).is_dir() or Path(options.place).suffix in COMPOSE_ENDINGS:
-        if options.more:
-            raise CommandError(_("Give one project, or the files of one capture."), USAGE)
+    is_project = Path(options.place).is_dir() or Path(options.place).suffix in COMPOSE_ENDINGS
+    if options.more and (is_project or options.place == "-"):
+        raise CommandError(_("Give one project, or the files of one capture."), USAGE)
+    if is_project:
         if not Path(options.place).is_dir():
             refuse_flags(options, _("a compose file"), "--file")
         if options.seconds:
@@ -54,8 +55,6 @@ def run_tap(options: argparse.Namespace) -> int:
         return tap_project.run(options)
     refuse_flags(options, _("a capture"), *PROJECT_FLAGS)
     if options.place == "-":
-        if options.more:
-            raise CommandError(_("Give one project, or the files of one capture."), USAGE)
         from coreto.cli.projects import tap_stream
 
         return tap_stream.run(options, *_read_settings(Path(), options))

@@ -13,7 +13,7 @@ import msgspec
 from coreto.projects.check.classes.decisions import one_line
 from coreto.projects.check.programs.check_file import SubmissionError
 from coreto.texts import _
-from coreto.texts.toml_file import TomlError, read_toml_file
+from coreto.texts.toml_file import read_toml_file
 
 MEMBERS_MAX = 20
 
@@ -29,15 +29,12 @@ class Members(msgspec.Struct, frozen=True):
 
 
 def read_members(argument: str | None) -> Members:
-    """Parse a number or load the named TOML file; raise `SubmissionError` if it cannot be used."""
+    """Parse a number or load the named TOML file; raise `SubmissionError` or `TomlError` if it cannot be used."""
     if argument is None:
         return Members()
     if argument.removeprefix("-").isdecimal():
         if not 1 <= float(argument) <= MEMBERS_MAX:
             raise SubmissionError(_("A group must have 1 to {limit} members.", limit=MEMBERS_MAX))
         return Members(default_count=int(argument))
-    try:
-        counts = read_toml_file(Path(argument)).convert(dict[str, Annotated[int, msgspec.Meta(ge=1, le=MEMBERS_MAX)]])
-    except TomlError as error:
-        raise SubmissionError(str(error)) from None
+    counts = read_toml_file(Path(argument)).convert(dict[str, Annotated[int, msgspec.Meta(ge=1, le=MEMBERS_MAX)]])
     return Members(count_by_group={one_line(name): count for name, count in counts.items()})

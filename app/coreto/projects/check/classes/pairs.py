@@ -23,6 +23,7 @@ from coreto.projects.check.programs.report import CheckJob, CheckReport, Recipe
 from coreto.projects.check.programs.runner import run_enclosed
 from coreto.projects.check.rules.rule import MARKS, Result
 from coreto.texts import _
+from coreto.texts.toml_file import TomlError
 from coreto.wire.names import printable
 
 PAIR_RULES = ("C8", "C9", "C10", "C17")
@@ -100,7 +101,7 @@ def _recipes(folder: Path, report_progress: ReportProgress) -> tuple[dict[str, R
     for group_folder in sorted(path for path in folder.iterdir() if path.is_dir() and not path.name.startswith(".")):
         try:
             check_file = read_check_file(group_folder)
-        except SubmissionError as error:
+        except TomlError as error:
             report_progress(f"{group_folder.name}: {error}")
             continue
         if check_file is None:

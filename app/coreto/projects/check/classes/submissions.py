@@ -92,7 +92,7 @@ class SubmissionProject(NamedTuple):
 
 def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]) -> Path:
     """Return the folder containing the submissions, which may be nested in archives and other folders. Archives are
-    unpacked into `scratch`; raise `SubmissionError` if that fails.
+    unpacked into `scratch`; raise `ArchiveError` if that fails.
 
     A folder with a single entry is either a wrapper or a one-group class, depending on its contents:
 
@@ -106,10 +106,7 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
     folder = path
     if path.is_file() and archive_ending(path):
         folder = scratch / "class"
-        try:
-            unpack(path, folder, report_unstorable)
-        except ArchiveError as error:
-            raise SubmissionError(str(error)) from None
+        unpack(path, folder, report_unstorable)
     names: list[str] = []
     inner = folder
     archive_count = 0

@@ -24,7 +24,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from coreto.texts import LANGUAGES, _, language
-from coreto.texts.toml_file import TomlError, TomlFile, read_toml_file
+from coreto.texts.toml_file import TomlFile, read_toml_file
 from coreto.texts.toml_shape import Difference, differences
 from coreto.texts.toml_text import Key
 from coreto.wire.names import printable
@@ -133,7 +133,8 @@ class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def read_edition(name: str, part: int | None = None) -> Edition:
-    """Return a built-in edition, or the one in the file `name`, up to a part. Raise `EditionError` if that fails."""
+    """Return a built-in edition, or the one in the file `name`, up to a part. Raise `EditionError` or `TomlError`
+    if that fails."""
     if name in BUILT_IN:
         return msgspec.convert(_built_in(name), Edition, str_keys=True).up_to(part)
     path = Path(name).expanduser()
@@ -148,8 +149,6 @@ def read_edition(name: str, part: int | None = None) -> Edition:
                 )
             )
         edition = _teachers_edition(read_toml_file(path, BYTES_MAX), path.stem)
-    except TomlError as error:
-        raise EditionError(str(error)) from None
     except OSError as error:
         raise EditionError(_("{file} cannot be used: {reason}", file=path, reason=error)) from None
     return edition.up_to(part)

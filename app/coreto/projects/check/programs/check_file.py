@@ -19,7 +19,7 @@ import msgspec
 from coreto.projects.check.programs.report import Recipe
 from coreto.projects.check.programs.shell import CommandError, split_command
 from coreto.texts import _
-from coreto.texts.toml_file import TomlError, read_toml_file
+from coreto.texts.toml_file import read_toml_file
 from coreto.texts.user_text import file_in
 
 FILE = "check.toml"
@@ -29,7 +29,7 @@ ProgramKind = Literal["client", "server", "reference"]
 
 
 class SubmissionError(Exception):
-    """Raised if a `check.toml` is invalid, or if a folder contains no programs to check."""
+    """Raised if there is nothing to check, or the check's options or folders can't be used."""
 
 
 class ProgramSection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -64,20 +64,17 @@ class CheckFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def read_check_file(folder: Path) -> CheckFile | None:
-    """Read the `check.toml` in a folder; return None if there is none. Raise `SubmissionError` if it cannot be used."""
+    """Read the `check.toml` in a folder; return None if there is none. Raise `TomlError` if it cannot be used."""
     path = file_in(folder, FILE)
     if not path.is_file():
         return None
-    try:
-        file = read_toml_file(path, BYTES_MAX)
-        check_file: CheckFile = file.convert(CheckFile)
-        problems = []
-        for kind in get_args(ProgramKind):
-            if section := check_file.part(kind):
-                problems += [((kind, key), text) for key, text in _problems(section)]
-        file.refuse(problems)
-    except TomlError as error:
-        raise SubmissionError(str(error)) from None
+    file = read_toml_file(path, BYTES_MAX)
+    check_file: CheckFile = file.convert(CheckFile)
+    problems = []
+    for kind in get_args(ProgramKind):
+        if section := check_file.part(kind):
+            problems += [((kind, key), text) for key, text in _problems(section)]
+    file.refuse(problems)
     return check_file
 
 

@@ -19,7 +19,7 @@ from coreto.projects.check.rules.judging import ProgramVerdict
 from coreto.projects.check.rules.rule import PASSED, AnyVerdict
 from coreto.projects.check.system.report import SystemReport
 from coreto.texts import N_, _
-from coreto.texts.toml_file import TomlError, read_toml_file
+from coreto.texts.toml_file import read_toml_file
 from coreto.texts.user_text import reason_of
 from coreto.wire.names import printable
 
@@ -148,23 +148,20 @@ def _explanation(verdict: AnyVerdict, report: Report) -> str:
 
 
 def read_weights(path: str | None) -> dict[str, float]:
-    """Read the rubric from a TOML file; by default, each rule is worth 1 point. Raise `FormatError` if the file cannot
-    be used."""
+    """Read the rubric from a TOML file; by default, each rule is worth 1 point. Raise `FormatError` or `TomlError` if
+    the file cannot be used."""
     if path is None:
         return dict.fromkeys(EVERY_RULE, 1.0)
     if path == "course" and not Path(path).is_file():
         return {f"P{number}": points for points, numbers in COURSE_POINTS for number in numbers}
-    try:
-        file = read_toml_file(Path(path), WEIGHTS_BYTES_MAX)
-        points_by_rule: dict[str, float] = file.convert(dict[str, Annotated[float, msgspec.Meta(ge=0, le=POINTS_MAX)]])
-        numbers = [rule.upper() for rule in points_by_rule]
-        unknown = [rule for rule in points_by_rule if rule.upper() not in EVERY_RULE]
-        repeated = [rule for rule in points_by_rule if numbers.count(rule.upper()) > 1]
-        unknown_rule_text = N_("There is no rule {rule}: see `coreto check list`.")
-        file.refuse([((rule,), _(unknown_rule_text, rule=printable(rule))) for rule in unknown])
-        file.refuse([((rule,), _("this rule is listed twice")) for rule in repeated[1:]])
-    except TomlError as error:
-        raise FormatError(str(error)) from None
+    file = read_toml_file(Path(path), WEIGHTS_BYTES_MAX)
+    points_by_rule: dict[str, float] = file.convert(dict[str, Annotated[float, msgspec.Meta(ge=0, le=POINTS_MAX)]])
+    numbers = [rule.upper() for rule in points_by_rule]
+    unknown = [rule for rule in points_by_rule if rule.upper() not in EVERY_RULE]
+    repeated = [rule for rule in points_by_rule if numbers.count(rule.upper()) > 1]
+    unknown_rule_text = N_("There is no rule {rule}: see `coreto check list`.")
+    file.refuse([((rule,), _(unknown_rule_text, rule=printable(rule))) for rule in unknown])
+    file.refuse([((rule,), _("this rule is listed twice")) for rule in repeated[1:]])
     if not any(points_by_rule.values()):
         raise FormatError(
             _("{file} does not assign points to any rule. Add a line for each rule, such as: C6 = 2", file=path)

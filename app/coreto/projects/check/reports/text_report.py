@@ -9,7 +9,8 @@ import msgpack
 
 from coreto.projects.check.classes.group import Report
 from coreto.projects.check.program_record import ProgramMessage, body_of
-from coreto.projects.check.programs.report import DEFAULT_EDITION, CheckReport, exit_status
+from coreto.projects.check.programs.recorder import BUSY_SHARE
+from coreto.projects.check.programs.report import DEFAULT_EDITION, CheckReport
 from coreto.projects.check.reports.last_words import last_words
 from coreto.projects.check.reports.reading import reading_lines
 from coreto.projects.check.rules.catalogue import EVERY_RULE
@@ -26,8 +27,6 @@ HEADLINE_COLUMNS = 70
 """Width of a headline in columns."""
 ADVICE_MARK = "·"
 BYTES_SHOWN = 22
-BUSY_SHARE = 0.1
-"""The computer counts as busy if programs waited for a CPU during more than this share of the check."""
 _ONLY_JSON = '[publications]\nformat = "json"\n'
 """The dialect of a program that differs from Coreto only in a way that the early parts of the assignment allow."""
 PROPOSAL = N_("Verdicts and points are only a proposal: the checker can be wrong, and the teacher decides the grade.")
@@ -358,7 +357,9 @@ def _whole_content(message: ProgramMessage) -> str:
 
 
 def _conditions(report: CheckReport) -> Iterator[str]:
-    if report.restrictions and exit_status([report]) != 0:
+    if report.exit_status == 0:
+        return
+    if report.restrictions:
         yield _("Limits during the check: {limits}.", limits=", ".join(report.restrictions))
-    if exit_status([report]) != 0 and report.stalled_seconds > BUSY_SHARE * report.seconds:
+    if report.stalled_seconds > BUSY_SHARE * report.seconds:
         yield _("The machine was busy: programs waited {seconds} s for a CPU.", seconds=report.stalled_seconds)

@@ -221,12 +221,11 @@ class Timeline:
     def exits(self) -> list[TapInput]:
         """The container exits that the checker did not trigger, excluding interactive containers that never sent
         anything."""
-        senders = {message.sender for message in self.direct_messages}
-        return [
-            entry
-            for entry in self._events
-            if entry.kind == "exited" and entry.name not in self.interactive_containers - senders
-        ]
+        return [entry for entry in self._events if entry.kind == "exited" and entry.name not in self._idle_terminals]
+
+    @cached_property
+    def _idle_terminals(self) -> set[str]:
+        return self.interactive_containers - {message.sender for message in self.direct_messages}
 
     @cached_property
     def exited_containers(self) -> set[str]:
@@ -246,12 +245,10 @@ class Timeline:
     @cached_property
     def all_crashes(self) -> list[Crash]:
         """Every error exit, also during faults and after `end`. Exits are recorded even when the capture is full."""
-        senders = {message.sender for message in self.direct_messages}
-        idle_terminals = self.interactive_containers - senders
         return [
             self._explain_crash(entry)
             for entry in self._recording.events
-            if entry.kind == "exited" and entry.number and entry.name not in idle_terminals
+            if entry.kind == "exited" and entry.number and entry.name not in self._idle_terminals
         ]
 
     def _explain_crash(self, entry: TapInput) -> Crash:
