@@ -87,7 +87,7 @@ def test_random_commands_send_only_the_assignments_services_and_no_write_twice(
     session, system = prompt(PARTS[part], encoding=encoding)
     session.publisher = str  # the teacher's commands are allowed too
     session.memory = FileMemory(tmp_path / "memory")
-    session.memory.keep_code("ana", new_code())  # from a cluster of Coreto's that once had this address
+    session.memory.codes.keep("ana", new_code())  # from a cluster of Coreto's that once had this address
     troubles = [
         {"*": None},  # stopped, behind a student's broker
         {"*": from_broker("no_coordinator")},

@@ -24,13 +24,14 @@ class Disk:
     """What this machine stores about users."""
 
     def __init__(self):
-        self.users, self.codes = [], {}
+        self.users, self.code_by_user = [], {}
+        self.codes = SimpleNamespace(keep=self._keep_code)
 
     def keep(self, user):
         self.users.append(user)
 
-    def keep_code(self, user, code, _cluster):
-        self.codes[user] = code
+    def _keep_code(self, user, code, _cluster):
+        self.code_by_user[user] = code
 
 
 @pytest.fixture
@@ -80,8 +81,8 @@ def test_arrivals_are_shown_if_in_view_or_for_the_user_and_counted_once(ana, cha
 
 def test_message_without_a_log_index_or_a_tick_is_never_taken_for_a_repeat(ana, chat):
     stored = Message("geral", "bia", "stored", index=50, seq=7)
-    unconfirmed = replace(stored, user="ana", message="forged", confirmed=False, seq=None)
-    chat.arrived += [stored, unconfirmed, replace(stored, message="old", index=0, seq=None)]
+    unconfirmed = replace(stored, user="ana", message="forged", confirmed=False, seq=0)
+    chat.arrived += [stored, unconfirmed, replace(stored, message="old", index=0, seq=0)]
     chat.arrived += [Message("ana", "caio", "first", direct=True, index=1)]
     assert [(one.message, one.confirmed) for one in ana.take_received()] == [
         ("stored", True),
@@ -357,7 +358,7 @@ def test_next_login_erases_the_screen_if_it_may_have_private_text(reason, ana, c
         chat.protected_names, chat.failure = chat.users, UnreachableError("Nobody answers.", "silence")
     log_out_before_switch(ana, "caio")
     assert (ana.user, erasures, chat.codes.of("ana")) == ("", [bool(reason)], "")
-    assert ana.memory.codes == ({"ana": ""} if reason == "own code" else {})
+    assert ana.memory.code_by_user == ({"ana": ""} if reason == "own code" else {})
 
 
 @pytest.mark.parametrize(("user", "start_channel"), [("ana", ""), ("", ""), ("bia", None)])

@@ -35,7 +35,7 @@ class _Echo(NamedTuple):
 
 
 class CourseChat:
-    """Implements the prompt's `ChatConnection` for a student's server, on the connections of a `NetworkChat`.
+    """Takes the place of a `NetworkChat` for a student's server, and uses its connections.
 
     What is not defined here goes to that chat. Its admin commands use the reference and the servers' own ports, and
     its other requests raise `UnsupportedError` before anything is sent (see `Client._require_service`).
@@ -140,3 +140,7 @@ class CourseChat:
                     is_trusted = self._chat.is_interactive
                     messages.append(msgspec.structs.replace(publication, confirmed=is_trusted))
             return messages
+
+
+ChatConnection = NetworkChat | CourseChat
+"""A prompt's connection to the cluster. Each of its requests may raise `ClientError`."""

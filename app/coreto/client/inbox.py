@@ -51,23 +51,11 @@ PENDING_FETCHES_MAX = 10_000
 """Maximum requests that wait for a reply; replies to older ones are ignored."""
 
 
-class Received(msgspec.Struct, frozen=True):
-    """A message for the user. `confirmed` is False if an external server sent it without a number: such a message
-    cannot be found in the history."""
+class Received(Publication, frozen=True):
+    """A message for the user."""
 
-    topic: str
-    direct: bool
-    user: str
-    message: str
-    seq: int
-    index: int
-    time: float
-    clock: int
-    confirmed: bool
-    id: str = ""
-    """The id of the request that stored the message."""
-    by_teacher: bool = False
-    private: bool = False
+    confirmed: bool = True
+    """False if an external server sent it without a number: such a message cannot be found in the history."""
 
 
 class _Command(msgspec.Struct):
@@ -395,17 +383,4 @@ class InboxWorker(Worker):
 def _as_received(item: Publication | ChannelChange) -> Received | ChannelChange:
     if isinstance(item, ChannelChange):
         return item
-    return Received(
-        item.topic,
-        item.direct,
-        item.user,
-        item.message,
-        item.seq,
-        item.index,
-        item.time,
-        item.clock,
-        confirmed=item.seq > 0,
-        id=item.id,
-        by_teacher=item.by_teacher,
-        private=item.private,
-    )
+    return Received(*msgspec.structs.astuple(item), confirmed=item.seq > 0)

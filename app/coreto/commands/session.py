@@ -20,23 +20,22 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-import msgspec
-
 from coreto.client.chat import NetworkChat
 from coreto.client.conversations import PlacesState
-from coreto.client.course_chat import CourseChat
+from coreto.client.course_chat import ChatConnection, CourseChat
 from coreto.client.errors import ClientError, GivenUpError, RefusedError, UnsupportedError, new_cancel_token
 from coreto.commands.chat.active_users import ActiveUsers
 from coreto.commands.chat.ignoring import Scan, scan_latest
 from coreto.commands.chat.incoming_messages import Arrivals
+from coreto.commands.chat.known_names import KnownNames
 from coreto.commands.chat.own_messages import OwnMessages
 from coreto.commands.chat.read_position_sync import ReadPositionSync
+from coreto.commands.chat.saved_users import FileMemory, SavedUser
 from coreto.commands.chat.unread_counts import UnreadCounts
 from coreto.commands.cluster.notices import Notices
 from coreto.commands.cluster.state import ClusterView
 from coreto.commands.cluster.watcher import ClusterWatcher
 from coreto.commands.errors import ChatError, NotLoggedInError
-from coreto.commands.interfaces import ChatConnection, HistoryRow, KnownNames, Memory, SavedUser
 from coreto.commands.names.dialogue import NameDialogue
 from coreto.commands.question import Question
 from coreto.core.client.inbox import NO_HISTORY
@@ -47,6 +46,7 @@ from coreto.net.threads import ThreadGroup
 from coreto.output.render import DisplayOptions
 from coreto.output.results import ChatMessage
 from coreto.texts import _
+from coreto.wire.publication import Publication
 
 if TYPE_CHECKING:
     from coreto.commands.cluster.scenario_player import ScenarioPlayer
@@ -103,7 +103,7 @@ class ChatSession:
         """Whether the next text may be meant for another conversation than the open one (see `destination_doubt`)."""
         self.known_names = KnownNames()
         self.known_names_lock = threading.Lock()
-        """Held while `known_names` is replaced: commands and the regular check change it from different threads."""
+        """Held during a change of `known_names`: commands and the regular check make them from different threads."""
         self.view = DisplayOptions(all=not interactive)
         """The options of /show. The state of the cluster, a `ClusterView`, is in `cluster`."""
         self.watcher = ClusterWatcher(chat, self._on_new_view)
@@ -112,7 +112,7 @@ class ChatSession:
         self.on_logout: Callable[[bool], object] = lambda _erases_screen: None
         """Called when a user has logged out, so that the input history can be cleared, and perhaps the screen."""
         self._progress = ""
-        self.memory: Memory | None = None
+        self.memory: FileMemory | None = None
         """What this computer stores about users; None if it stores nothing."""
         self.start_channel: str | None = None
         """The channel to open after a login, or an empty string for the user's latest channel. None in a
@@ -250,10 +250,7 @@ class ChatSession:
         self._remember_roles(control.in_force())
 
     def _remember_roles(self, faults: FaultsInForce) -> None:
-        with self.known_names_lock:
-            self.known_names = msgspec.structs.replace(
-                self.known_names, roles=tuple(role.name for role in faults.roles)
-            )
+        self.known_names.roles = tuple(role.name for role in faults.roles)
 
     # The user and the open conversation.
 
@@ -364,7 +361,7 @@ class ChatSession:
         self.abandoned_count = count
         self.chat.give_up()
 
-    def enter(self, conversation: str, limit: int, *, is_new: bool = False) -> Scan[HistoryRow] | None:
+    def enter(self, conversation: str, limit: int, *, is_new: bool = False) -> Scan | None:
         """Subscribe to a channel or direct chat, open it, and return its latest `limit` messages, or None if the
         servers keep no history. `is_new`: whether the channel has just been created."""
         # Until this is cleared, new messages of the conversation are held back, so that they appear after its history.
@@ -391,8 +388,7 @@ class ChatSession:
             if conversation.joined or conversation.place.startswith("@"):
                 self.unread_counts.update(conversation, state.index)
         if self.is_one_command:
-            joined = tuple(conversation.place for conversation in state.places if conversation.joined)
-            self.known_names = msgspec.structs.replace(self.known_names, joined=joined)
+            self.known_names.joined = tuple(conversation.place for conversation in state.places if conversation.joined)
         return state
 
     def load_active_users(self) -> bool:
@@ -425,9 +421,7 @@ class ChatSession:
             self.arrivals.begin(conversation, seq=seq)
             self.chat.follow(conversation, after=seq)
         with self.known_names_lock:
-            self.known_names = msgspec.structs.replace(
-                self.known_names, joined=tuple(dict.fromkeys([*self.known_names.joined, conversation]))
-            )
+            self.known_names.joined = tuple(dict.fromkeys([*self.known_names.joined, conversation]))
 
     def visible_topics(self) -> dict[str, str]:
         """Return the topic of each channel that has one, unless an ignored user has set it."""
@@ -511,8 +505,7 @@ class ChatSession:
             self.close_conversation()
         self.unread_counts.forget(conversation)
         with self.known_names_lock:
-            joined = tuple(name for name in self.known_names.joined if name != conversation)
-            self.known_names = msgspec.structs.replace(self.known_names, joined=joined)
+            self.known_names.joined = tuple(name for name in self.known_names.joined if name != conversation)
 
     def follows(self, topic: str, *, direct: bool) -> bool:
         """Whether this prompt is subscribed to a topic. The topic of a `direct` message is its receiver."""
@@ -523,20 +516,14 @@ class ChatSession:
     def remember(self, *, users: Iterable[str] = (), channels: Iterable[str] = ()) -> None:
         """Move these names to the front of the list of known names."""
         with self.known_names_lock:
-            self.known_names = msgspec.structs.replace(
-                self.known_names,
-                users=_in_front(users, self.known_names.users),
-                channels=_in_front(channels, self.known_names.channels),
-            )
+            self.known_names.users = _in_front(users, self.known_names.users)
+            self.known_names.channels = _in_front(channels, self.known_names.channels)
 
     def remember_all(self, *, users: Sequence[str] = (), channels: Sequence[str] = ()) -> None:
         """Add names to the end of the list of known names."""
         with self.known_names_lock:
-            self.known_names = msgspec.structs.replace(
-                self.known_names,
-                users=_in_front(self.known_names.users, users),
-                channels=_in_front(self.known_names.channels, channels),
-            )
+            self.known_names.users = _in_front(self.known_names.users, users)
+            self.known_names.channels = _in_front(self.known_names.channels, channels)
 
     def refresh(self) -> None:
         """Make the regular check of the cluster. May be called from a separate thread."""
@@ -602,7 +589,7 @@ class ChatSession:
 
     # Conversations.
 
-    def _subscribe_and_read(self, conversation: str, limit: int, *, is_new: bool) -> Scan[HistoryRow] | None:
+    def _subscribe_and_read(self, conversation: str, limit: int, *, is_new: bool) -> Scan | None:
         """Return the latest messages. A direct chat needs no subscription of its own: `set_user` has one for all."""
         try:
             if not conversation.startswith("@"):
@@ -627,11 +614,11 @@ class ChatSession:
             self.remember(channels=[conversation])
         self.arrivals.begin(conversation)
 
-    def _enter_channel(self, channel: str, limit: int) -> Scan[HistoryRow]:
+    def _enter_channel(self, channel: str, limit: int) -> Scan:
         """Read the latest messages of a channel and subscribe to all that follow, so that no message is missed."""
         scan = scan_latest(lambda count: self.chat.history(channel=channel, limit=count), limit, self.ignored)
         # `scanned` includes the messages of ignored users, and `visible` does not.
-        last_seq = max((row.seq or 0 for row in scan.scanned), default=0)
+        last_seq = max((row.seq for row in scan.scanned), default=0)
         self.arrivals.begin(channel, index=scan.last_index, seq=last_seq)
         self.own_messages.on_history_shown(channel, last_seq)
         self.chat.follow(channel, after=last_seq)
@@ -640,7 +627,7 @@ class ChatSession:
         self.remember(channels=[channel])
         return scan
 
-    def direct_history(self, peer: str, limit: int, after: int | None = None) -> Sequence[HistoryRow]:
+    def direct_history(self, peer: str, limit: int, after: int | None = None) -> Sequence[Publication]:
         """Return the direct messages between the user and `peer`.
 
         If `peer` is the user's own name, return all messages sent to the user.
@@ -652,9 +639,7 @@ class ChatSession:
         if self.shown_conversation in self.known_names.joined and self.shown_conversation != conversation:
             self.unread_counts.mark_read(self.shown_conversation)
         with self.known_names_lock:
-            self.known_names = msgspec.structs.replace(
-                self.known_names, joined=tuple(dict.fromkeys([conversation, *self.known_names.joined]))
-            )
+            self.known_names.joined = tuple(dict.fromkeys([conversation, *self.known_names.joined]))
         self.open_conversation = conversation
         self.closed_conversation = ""
         self.is_destination_in_doubt = False

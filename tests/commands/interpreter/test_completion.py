@@ -2,8 +2,8 @@
 
 import pytest
 
+from coreto.commands.chat.known_names import KnownNames
 from coreto.commands.handlers import BY_NAME
-from coreto.commands.interfaces import KnownNames
 from coreto.commands.interpreter.command_definition import Argument, PromptCommand
 from coreto.commands.interpreter.completion import is_offered, suggest
 from coreto.output.results import Leave

@@ -140,7 +140,7 @@ def reachable(monkeypatch):
 
 def test_login_to_a_reachable_cluster_protects_a_student_and_asks_the_teacher(reachable, terminal):
     bia = terminal("bia", "10.0.0.1")
-    assert code_in(bia.sees("Enter hides it")) == bia.session.memory.code_of("bia")
+    assert code_in(bia.sees("Enter hides it")) == bia.session.memory.codes.code_of("bia")
     prof = terminal("prof")
     prof.sees(QUESTION)
     assert prof.session.chat.protected_names() == ["bia"]
@@ -167,7 +167,7 @@ def test_student_at_the_limit_of_names_is_let_in_and_told(reachable, terminal, c
     bia = terminal("bia", "10.0.0.1")
     bia.sees("Your name is not protected")
     answer(bia, "oi", "<bia> oi")
-    assert not bia.session.memory.has_code("bia")
+    assert not bia.session.memory.codes.has_code("bia")
 
 
 def test_script_protects_a_name_only_on_request_and_can_log_in_with_its_code(cluster):
@@ -286,7 +286,7 @@ def test_next_user_of_a_terminal_sees_neither_the_previous_direct_chat_nor_the_n
     assert "segredo" not in duda.sees("You are in geral")
     answer(duda, "/login duda", "This logs bia out")
     answer(duda, "no", "Nothing was sent or changed")
-    assert duda.session.memory.code_of("bia")
+    assert duda.session.memory.codes.code_of("bia")
     duda.types("/login duda\r")
     assert not code_in(answer(duda, "yes", "Welcome, duda"))
     assert not list((tmp_path / "home10.0.0.1").rglob("*.code"))
@@ -301,9 +301,9 @@ def test_previous_users_name_code_is_kept_until_another_login_succeeds(prof, ter
     answer(ana, "yes", "looks")
     ana.types("/login bia\r")
     answer(ana, "yes", "Type the code for bia")
-    assert (ana.session.user, ana.session.memory.has_code("ana")) == ("ana", True)
+    assert (ana.session.user, ana.session.memory.codes.has_code("ana")) == ("ana", True)
     answer(ana, other_code, "bia. Your name is protected")
-    assert (ana.session.user, ana.session.memory.has_code("ana")) == ("bia", False)
+    assert (ana.session.user, ana.session.memory.codes.has_code("ana")) == ("bia", False)
 
 
 def test_name_codes_are_saved_separately_for_clusters_at_the_same_address(tmp_path):
@@ -327,6 +327,6 @@ def test_name_code_saved_without_a_cluster_id_survives_logging_out_of_another_cl
 def test_saved_name_code_works_on_a_restored_cluster_with_a_different_id(prof, terminal):
     memory = (ana := protected(terminal, "ana", "10.0.0.1")).session.memory
     code = ana.session.chat.codes.of("ana")
-    memory.keep_code("ana", "")
-    memory.keep_code("ana", code, "the original")
+    memory.codes.keep("ana", "")
+    memory.codes.keep("ana", code, "the original")
     terminal("ana", "10.0.0.1").sees("Your name is protected")

@@ -30,7 +30,7 @@ def operation(number, **changes):
 
 
 def shown(number):
-    return Received("praca", False, "ana", f"ana {number}", number, 10 + number, 100.0, 20, True)
+    return Received("praca", False, "ana", f"ana {number}", number, 10 + number, "", 100.0, 20)
 
 
 def logged(number, **changes):

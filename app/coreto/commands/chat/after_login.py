@@ -12,9 +12,9 @@ from coreto.client.conversations import PlacesState
 from coreto.client.errors import ClientError, RefusedError, UnsupportedError
 from coreto.commands.chat.open_conversation import HOME, join
 from coreto.commands.chat.partial_answers import count_label, list_label
+from coreto.commands.chat.saved_users import SavedUser
 from coreto.commands.chat.unread_counts import Unread
 from coreto.commands.errors import ChatError
-from coreto.commands.interfaces import SavedUser
 from coreto.commands.names.protection import name_greeting
 from coreto.commands.session import ChatSession
 from coreto.output.results import Done, Messages

@@ -6,19 +6,21 @@ from collections.abc import Iterator, Sequence
 
 from coreto.commands.chat.incoming_messages import chat_message_of
 from coreto.commands.errors import ChatError
-from coreto.commands.interfaces import HistoryRow
 from coreto.commands.session import ChatSession
 from coreto.output.results import ChatMessage
 from coreto.texts import _
 from coreto.wire.limits import HISTORY_ROWS_MAX
+from coreto.wire.publication import Publication
 
 
-def as_chat_messages(session: ChatSession, conversation: str, rows: Sequence[HistoryRow]) -> tuple[ChatMessage, ...]:
+def as_chat_messages(session: ChatSession, conversation: str, rows: Sequence[Publication]) -> tuple[ChatMessage, ...]:
     """Convert stored messages for display."""
     return tuple(_row_as_chat_message(session.user, conversation, row) for row in rows)
 
 
-def history_page(session: ChatSession, conversation: str, limit: int, after: int | None = None) -> Sequence[HistoryRow]:
+def history_page(
+    session: ChatSession, conversation: str, limit: int, after: int | None = None
+) -> Sequence[Publication]:
     """Return the last `limit` messages of a conversation, or the first `limit` after a position. The oldest comes
     first."""
     if conversation.startswith("@"):
@@ -26,7 +28,7 @@ def history_page(session: ChatSession, conversation: str, limit: int, after: int
     return session.chat.history(channel=conversation, limit=limit, after=after)
 
 
-def all_pages(session: ChatSession, conversation: str) -> Iterator[tuple[Sequence[HistoryRow], float]]:
+def all_pages(session: ChatSession, conversation: str) -> Iterator[tuple[Sequence[Publication], float]]:
     """Yield every message that a conversation has now, in pages and in order, and the fraction that is done."""
     latest_rows = history_page(session, conversation, 1)
     end_position = _last_position(session, conversation, latest_rows)
@@ -41,18 +43,17 @@ def all_pages(session: ChatSession, conversation: str) -> Iterator[tuple[Sequenc
         yield rows, after / end_position
 
 
-def _last_position(session: ChatSession, conversation: str, rows: Sequence[HistoryRow]) -> int:
+def _last_position(session: ChatSession, conversation: str, rows: Sequence[Publication]) -> int:
     """Return the `after` that asks for the page that follows these rows, or 0 if there are none."""
     if not rows:
         return 0
     # A chat with another user mixes the messages to two recipients, each with its own numbers, so it is paged by log
     # index.
     is_with_other_user = conversation.startswith("@") and conversation[1:] != session.user
-    position = rows[-1].index if is_with_other_user else rows[-1].seq
-    return position or 0
+    return rows[-1].index if is_with_other_user else rows[-1].seq
 
 
-def _row_as_chat_message(user: str, conversation: str, row: HistoryRow) -> ChatMessage:
+def _row_as_chat_message(user: str, conversation: str, row: Publication) -> ChatMessage:
     if not conversation.startswith("@"):
         return chat_message_of(row, conversation, direct=False)
     # A row does not name its recipient. The user's own messages went to `peer`, and all others to the user.

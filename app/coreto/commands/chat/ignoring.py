@@ -4,25 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
-from coreto.commands.interfaces import HistoryRow
 from coreto.texts import _
+from coreto.wire.publication import Publication
 
 SCANNED_MAX = 2_000
 """Maximum messages that are read to find those of users who are not ignored."""
 GROWTH = 8
 """Each further attempt reads this many times as many messages."""
 
-Row = TypeVar("Row", bound=HistoryRow)
-
 
 @dataclass(frozen=True)
-class Scan(Generic[Row]):
+class Scan:
     """The result of filtering out ignored users: all scanned messages and the visible ones, both oldest first."""
 
-    scanned: Sequence[Row]
-    visible: Sequence[Row]
+    scanned: Sequence[Publication]
+    visible: Sequence[Publication]
     has_reached_limit: bool = False
     """Whether the scan stopped at `SCANNED_MAX` with fewer visible messages than were wanted."""
 
@@ -40,7 +37,7 @@ class Scan(Generic[Row]):
         return f"{warning} {heading}"
 
 
-def scan_latest(read_latest: Callable[[int], Sequence[Row]], limit: int, ignored: Collection[str]) -> Scan[Row]:
+def scan_latest(read_latest: Callable[[int], Sequence[Publication]], limit: int, ignored: Collection[str]) -> Scan:
     """Find the latest `limit` messages of users who are not ignored. `read_latest(n)` returns the latest n of all."""
     count = limit
     while True:

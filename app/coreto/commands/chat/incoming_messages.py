@@ -15,17 +15,19 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
-from coreto.client.inbox import ChannelChange
+from coreto.client.course_chat import ChatConnection
+from coreto.client.inbox import ChannelChange, Received
 from coreto.commands.chat.active_users import ActiveUsers
+from coreto.commands.chat.known_names import KnownNames
 from coreto.commands.chat.own_messages import Origin, OwnMessages
 from coreto.commands.chat.read_position_sync import ReadPositionSync
 from coreto.commands.chat.unread_counts import UnreadCounts
 from coreto.commands.cluster.notices import Notices
-from coreto.commands.interfaces import ChatConnection, HistoryRow, KnownNames, ReceivedMessage
 from coreto.output.render import DisplayOptions
 from coreto.output.results import ChatMessage
 from coreto.texts import _
 from coreto.wire.names import mentions
+from coreto.wire.publication import Publication
 
 
 class ReceivingSession(Protocol):
@@ -73,8 +75,8 @@ class Arrivals:
         """The conversation that is being entered. What arrives for it waits until its history has been shown."""
         self.own_topic: Topic | None = None
         """The topic that the user has set last. This change needs no notice."""
-        self._held_back: deque[ReceivedMessage | ChannelChange] = deque()
-        self._backlog: deque[ReceivedMessage | ChannelChange] = deque()
+        self._held_back: deque[Received | ChannelChange] = deque()
+        self._backlog: deque[Received | ChannelChange] = deque()
         """What has arrived, and has not been processed yet."""
         self._to_show: list[ChatMessage] = []
         """Processed messages that the next `take` returns."""
@@ -110,7 +112,7 @@ class Arrivals:
             for row in rows:
                 if row.user != user or after is None:  # the first read only finds where the chat ends
                     continue
-                if session.own_messages.recognise(peer, row.seq or 0, row.message) is not Origin.ALREADY_SHOWN:
+                if session.own_messages.recognise(peer, row.seq, row.message) is not Origin.ALREADY_SHOWN:
                     message = chat_message_of(row, peer, direct=True)
                     session.shown_messages.append(message)
                     self._to_show.append(message)
@@ -213,9 +215,8 @@ class Arrivals:
         self._session.read_sync.rename(channel, new_name)
         with self._session.known_names_lock:
             known_names = self._session.known_names
-            self._session.known_names = msgspec.structs.replace(
-                known_names, joined=renamed(known_names.joined), channels=renamed(known_names.channels)
-            )
+            known_names.joined = renamed(known_names.joined)
+            known_names.channels = renamed(known_names.channels)
         if self._session.open_conversation == channel:
             self._session.open_conversation = new_name
         if self._session.closed_conversation == channel:
@@ -227,11 +228,11 @@ class Arrivals:
         self._session.read_sync.forget(channel)
         self._last_indexes.pop(channel, None)
         with self._session.known_names_lock:
-            channels = tuple(name for name in self._session.known_names.channels if name != channel)
-            self._session.known_names = msgspec.structs.replace(self._session.known_names, channels=channels)
+            known_names = self._session.known_names
+            known_names.channels = tuple(name for name in known_names.channels if name != channel)
         self._session.forget(channel)
 
-    def _on_message(self, message: ReceivedMessage) -> ChatMessage | None:
+    def _on_message(self, message: Received) -> ChatMessage | None:
         """Convert a received message for display, and update the number of unread messages. Return None if the message
         should not be shown now."""
         conversation = f"@{message.user}" if message.direct else message.topic
@@ -244,7 +245,7 @@ class Arrivals:
         is_first_arrival = self._record_arrival(message, conversation)
         if not is_first_arrival:
             return None  # it was shown already
-        self._last_seqs[conversation] = max(self._last_seqs.get(conversation, 0), message.seq or 0)
+        self._last_seqs[conversation] = max(self._last_seqs.get(conversation, 0), message.seq)
         if message.user in self._session.ignored:
             return None
         session = self._session
@@ -268,11 +269,16 @@ class Arrivals:
         is_in_view = session.view.all or conversation == session.shown_conversation
         if not (concerns_user or is_in_view):
             return None
-        chat_message = _as_chat_message(message, is_own=is_awaited_own, mention=is_mention)
+        chat_message = msgspec.structs.replace(
+            chat_message_of(message, message.topic, direct=message.direct),
+            confirmed=message.confirmed,
+            is_own=is_awaited_own,
+            mention=is_mention,
+        )
         session.shown_messages.append(chat_message)
         return chat_message
 
-    def _record_arrival(self, message: ReceivedMessage, conversation: str) -> bool:
+    def _record_arrival(self, message: Received, conversation: str) -> bool:
         """Record that a message has arrived, and return whether this is the first time. A message that is unconfirmed
         or has no log index always counts as new."""
         # Compare log indexes, which always increase. `seq` begins again if a channel is deleted and created anew.
@@ -282,7 +288,7 @@ class Arrivals:
         self._last_indexes[conversation] = max(last_index, message.index)
         return message.index > last_index
 
-    def _record_authors(self, arrivals: list[ReceivedMessage]) -> None:
+    def _record_authors(self, arrivals: list[Received]) -> None:
         """Remember the authors of these messages, for completion and for the list of active users."""
         authors = {message.user: message.time for message in reversed(arrivals) if message.confirmed}
         self._session.remember(users=authors)
@@ -298,7 +304,7 @@ def topic_sentence(channel: str, topic: str, author: str) -> str:
     return _("The topic of {channel} is: {topic}", channel=channel, topic=topic)
 
 
-def chat_message_of(row: HistoryRow, conversation: str, *, direct: bool) -> ChatMessage:
+def chat_message_of(row: Publication, conversation: str, *, direct: bool) -> ChatMessage:
     return ChatMessage(
         conversation,
         row.user,
@@ -309,21 +315,4 @@ def chat_message_of(row: HistoryRow, conversation: str, *, direct: bool) -> Chat
         index=row.index,
         by_teacher=row.by_teacher,
         private=row.private,
-    )
-
-
-def _as_chat_message(message: ReceivedMessage, *, is_own: bool, mention: bool) -> ChatMessage:
-    return ChatMessage(
-        message.topic,
-        message.user,
-        message.message,
-        message.time,
-        message.direct,
-        message.confirmed,
-        message.clock,
-        index=message.index,
-        by_teacher=message.by_teacher,
-        private=message.private,
-        is_own=is_own,
-        mention=mention,
     )

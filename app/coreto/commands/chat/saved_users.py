@@ -12,7 +12,6 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.commands.interfaces import SavedUser
 from coreto.commands.names.saved_codes import SavedCodes
 from coreto.launcher.data.folder_lock import FolderLock
 from coreto.store.files import make_folder, write_whole
@@ -23,18 +22,36 @@ BYTES_MAX = 1_000_000
 """Maximum size of a file; larger ones are ignored."""
 
 
-class FileMemory:
-    """A folder with `NAME.json` and `NAME.lock` for each user; NAME is a hash of the user's name.
+class SavedUser(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What this computer stores about a user."""
 
-    It implements `interfaces.Memory`, which explains the methods.
-    """
+    user: str
+    ignored: tuple[str, ...] = ()
+    """Users whose messages are not shown."""
+    logged_out: bool = False
+    """Whether the user left with /logout."""
+    joined: tuple[str, ...] = ()
+    """The joined conversations, the latest first. Only in files of earlier versions."""
+    read: dict[str, int] = {}
+    """The log index of the last message read in each conversation. Only in files of earlier versions."""
+    since: int = 0
+    """The log index up to which all other conversations count as read. Only in files of earlier versions."""
+
+
+class FileMemory:
+    """A folder with `NAME.json` and `NAME.lock` for each user; NAME is a hash of the user's name. No method raises
+    an error."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._codes = SavedCodes(folder)
+        self.codes = SavedCodes(folder)
         self._user_lock: FolderLock | None = None
 
     def latest(self) -> str:
+        """Return the last user of the prompt on this computer, or an empty string if that user has logged out.
+
+        Users who are logged in at another prompt do not count.
+        """
         return self._newest_user(is_at_a_prompt=False)
 
     def current(self) -> str:
@@ -52,6 +69,7 @@ class FileMemory:
         return ""
 
     def recall(self, user: str) -> SavedUser | None:
+        """Mark a user as logged in at this prompt. Return the user's stored state, or None if there is none."""
         self.close()
         file = self._file_of(user)
         with suppress(OSError):
@@ -61,17 +79,9 @@ class FileMemory:
         return _read_user_file(file)
 
     def keep(self, saved_user: SavedUser) -> None:
+        """Store a user's state, and remember that this user was the last one to use the prompt."""
         with suppress(OSError):  # with a full disk, the user only has to type their name again next time
             write_whole(self._file_of(saved_user.user), msgspec.json.encode(saved_user))
-
-    def has_code(self, user: str) -> bool:
-        return self._codes.has_code(user)
-
-    def code_of(self, user: str, cluster: str = "") -> str:
-        return self._codes.code_of(user, cluster)
-
-    def keep_code(self, user: str, code: str, cluster: str = "") -> str:
-        return self._codes.keep(user, code, cluster)
 
     def close(self) -> None:
         """Release the lock on the user's file."""

@@ -18,9 +18,9 @@ from math import inf
 import msgspec
 
 from coreto.client.cluster_checker import CheckResult
+from coreto.client.course_chat import ChatConnection
 from coreto.client.errors import ClientError, GivenUpError, RefusedError, UnreachableError
 from coreto.commands.cluster.state import ClusterView, view_of
-from coreto.commands.interfaces import ChatConnection
 from coreto.core.health.assess import assess
 from coreto.core.health.check import Memory
 from coreto.core.health.observations import Observations, Processes

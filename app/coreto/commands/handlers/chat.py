@@ -19,9 +19,9 @@ from coreto.commands.chat.ignoring import scan_latest
 from coreto.commands.chat.incoming_messages import chat_message_of
 from coreto.commands.chat.open_conversation import join
 from coreto.commands.chat.partial_answers import count_label, with_lower_bounds
+from coreto.commands.chat.saved_users import SavedUser
 from coreto.commands.chat.typed_names import existing_conversation, matching_conversation
 from coreto.commands.errors import ChatError
-from coreto.commands.interfaces import SavedUser
 from coreto.commands.interpreter.command_definition import PromptCommand, arguments_of, command
 from coreto.commands.names.protection import (
     ask_for_code,

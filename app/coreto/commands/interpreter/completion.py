@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
+from coreto.commands.chat.known_names import KnownNames
 from coreto.commands.handlers import COMMANDS, command_named
-from coreto.commands.interfaces import KnownNames
 from coreto.commands.interpreter.command_definition import GROUPS, Argument
 from coreto.commands.interpreter.parse import is_command
 from coreto.faults.links import KIND_FLAG, message_kinds

@@ -165,7 +165,7 @@ def _log_in(session: ChatSession, user: str, typed_code: str) -> Mapping[str, An
         return chat.login(user)
     except RefusedError as refusal:
         # A restored backup has the same names and codes, but is a new cluster.
-        latest_code = session.memory.code_of(user) if session.memory and not code else ""
+        latest_code = session.memory.codes.code_of(user) if session.memory and not code else ""
         if refusal.rule != "name_protected" or not latest_code or not _try_code(session, user, latest_code):
             raise
     return chat.login(user)
@@ -173,9 +173,9 @@ def _log_in(session: ChatSession, user: str, typed_code: str) -> Mapping[str, An
 
 def _saved_code(session: ChatSession, user: str) -> str:
     """Return the code that this machine has for a name in this cluster."""
-    if session.memory is None or not session.memory.has_code(user):
+    if session.memory is None or not session.memory.codes.has_code(user):
         return ""
-    return session.memory.code_of(user, _cluster_id(session))
+    return session.memory.codes.code_of(user, _cluster_id(session))
 
 
 def _try_code(session: ChatSession, user: str, code: str) -> bool:
@@ -192,7 +192,7 @@ def _try_code(session: ChatSession, user: str, code: str) -> bool:
 def _save_code(session: ChatSession, user: str, code: str) -> None:
     """Remember a code, so that it is never sent as a message, and keep it on disk."""
     session.name_dialogue.codes.add(code)
-    if session.memory is not None and (reason := session.memory.keep_code(user, code, _cluster_id(session))):
+    if session.memory is not None and (reason := session.memory.codes.keep(user, code, _cluster_id(session))):
         session.notices.add(
             _(
                 "The code of {user} could not be saved on this machine ({reason}). You will need it to log in again: "
@@ -207,8 +207,8 @@ def remove_saved_code(session: ChatSession, user: str) -> str:
     """Delete a name's code from the disk, without asking the servers anything, and return it."""
     code = session.chat.codes.of(user)
     if session.memory is not None:
-        code = code or session.memory.code_of(user, session.cluster.cluster)
-        session.memory.keep_code(user, "", session.cluster.cluster)
+        code = code or session.memory.codes.code_of(user, session.cluster.cluster)
+        session.memory.codes.keep(user, "", session.cluster.cluster)
     return code
 
 

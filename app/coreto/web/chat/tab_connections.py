@@ -17,7 +17,7 @@ import msgspec
 
 from coreto.client.chat import NetworkChat
 from coreto.client.errors import RefusedError
-from coreto.client.inbox import ChannelChange, Received
+from coreto.client.inbox import ChannelChange
 from coreto.client.name_codes import Codes
 from coreto.texts import _
 from coreto.wire.name_codes import hash_of
@@ -40,7 +40,7 @@ Lane = Literal["write", "read"]
 Result = TypeVar("Result")
 
 
-def message_data(message: Publication | Received, reader: str) -> dict[str, Any]:
+def message_data(message: Publication, reader: str) -> dict[str, Any]:
     """Return a message as the browser of the user `reader` gets it."""
     is_own = message.user == reader
     if not message.direct:

@@ -17,9 +17,9 @@ from typing import Any
 
 import msgspec
 
+from coreto.client.course_chat import ChatConnection
 from coreto.client.errors import ClientError
 from coreto.commands.errors import FAILURES
-from coreto.commands.interfaces import ChatConnection
 from coreto.commands.interpreter.execute import execute
 from coreto.commands.interpreter.execution_lanes import Lanes
 from coreto.commands.interpreter.parse import parse
