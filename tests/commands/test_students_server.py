@@ -55,9 +55,9 @@ def prompt(tmp_path, monkeypatch):
             chat = NetworkChat(broker=system.address, proxy=proxy or system.proxy, reference=system.admin.address)
             stack.enter_context(chat)
             chat.directory.encoding = encoding
-            chat.is_interactive = True
-            session = ChatSession(chat, interactive=True)
-            session.start_channel = ""
+            chat.serves_person = True
+            session = ChatSession(chat, Mode.TERMINAL)
+            session.opens_conversations = True
             return session, system
 
         yield open_prompt
@@ -217,13 +217,13 @@ def test_missing_proxy_is_reported_once_a_message_is_accepted(prompt):
 @pytest.mark.parametrize("channels", [{"channels": {"sala": []}}, {"canais": ["sala"]}, {"channels": "geral,sala"}])
 def test_existing_channel_is_entered_whatever_the_shape_of_the_list(prompt, channels):
     session, _system = prompt({"channels": channels, "channel": REFUSAL})
-    session.start_channel = "sala"
+    session.opens_conversations, session.start_channel = True, "sala"
     assert execute(session, "/login ana").text == "You are in sala."
 
 
 def test_refused_channel_that_the_server_does_not_list_is_not_entered(prompt):
     session, _system = prompt({"channels": {"channels": []}, "channel": REFUSAL})
-    session.start_channel = "sala"
+    session.opens_conversations, session.start_channel = True, "sala"
     execute(session, "/login ana")
     assert session.open_conversation == ""
 

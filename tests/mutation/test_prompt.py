@@ -13,7 +13,7 @@ from coreto.commands.chat.read_position_sync import ReadPositionSync
 from coreto.commands.chat.unread_counts import Unread, UnreadCounts, total_label
 from coreto.commands.interpreter.execute import execute
 from coreto.commands.names.protection import log_out_before_switch
-from coreto.commands.session import ChatSession
+from coreto.commands.session import ChatSession, Mode
 from coreto.output.results import ChatMessage
 from tests.commands.conftest import FakeChat, Message
 
@@ -42,8 +42,8 @@ def chat():
 @pytest.fixture
 def ana(chat):
     """She has joined lab, and is in geral."""
-    session = ChatSession(chat, interactive=True)
-    session.start_channel = ""
+    session = ChatSession(chat, Mode.TERMINAL)
+    session.opens_conversations = True
     for line in ("/login ana", "/join lab", "/join geral"):
         execute(session, line)
     session.notices.take_news()
@@ -361,8 +361,8 @@ def test_next_login_erases_the_screen_if_it_may_have_private_text(reason, ana, c
     assert ana.memory.code_by_user == ({"ana": ""} if reason == "own code" else {})
 
 
-@pytest.mark.parametrize(("user", "start_channel"), [("ana", ""), ("", ""), ("bia", None)])
-def test_first_login_a_repeated_one_or_a_scripts_logs_nobody_out(user, start_channel, ana):
-    ana.user, ana.start_channel = user, start_channel
+@pytest.mark.parametrize(("user", "is_person"), [("ana", True), ("", True), ("bia", False)])
+def test_first_login_a_repeated_one_or_a_scripts_logs_nobody_out(user, is_person, ana):
+    ana.user, ana.opens_conversations = user, is_person
     log_out_before_switch(ana, "ana")
     assert ana.open_conversation == "geral"

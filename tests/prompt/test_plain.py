@@ -99,7 +99,8 @@ def test_basic_terminal_warns_that_the_name_code_remains_visible(session):
 def test_typed_line_with_a_hash_is_sent_unless_it_is_a_comment(session, chat):
     notices = io.StringIO()
     typed = io.StringIO("/login ana\n/join geral\n# a comment\n#include <zmq.h>\n")
-    LineMode(session, io.StringIO(), notices, is_spoken=True).run(typed, live=True)
+    session.mode = Mode.LINE_MODE
+    LineMode(session, io.StringIO(), notices).run(typed, is_typed=True)
     assert [message.message for message in chat.rooms["geral"]] == ["#include <zmq.h>"]
     assert "This line is a comment" in notices.getvalue()
 
@@ -109,6 +110,7 @@ def test_typed_logout_does_not_wait_behind_unsent_lines(session, chat):
         execute(session, line)
     chat.gate.clear()
     results = io.StringIO()
-    LineMode(session, results, io.StringIO(), is_spoken=True).run(io.StringIO("one\ntwo\n/logout\n"), live=True)
+    session.mode = Mode.LINE_MODE
+    LineMode(session, results, io.StringIO()).run(io.StringIO("one\ntwo\n/logout\n"), is_typed=True)
     assert "Lines cancelled while waiting for the servers: 2." in results.getvalue()
     assert (session.user, chat.rooms["geral"]) == ("", [])

@@ -8,7 +8,7 @@ import pytest
 from prompt_toolkit.input import create_pipe_input
 
 from coreto.client.chat import NetworkChat
-from coreto.commands.session import ChatSession
+from coreto.commands.session import ChatSession, Mode
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.roles.storage_faults import StorageFaults
 from tests.commands.fake_screen import Person, Screen
@@ -25,7 +25,7 @@ def test_help_and_heal_commands_run_while_a_pause_command_waits_for_a_slow_disk(
         control = ControlClient(cluster.folder.control)
         addresses = {role: control.info()[role] for role in ("broker", "proxy", "reference")}
         with closing(NetworkChat(**addresses)) as chat:
-            session = ChatSession(chat, interactive=True)
+            session = ChatSession(chat, Mode.TERMINAL)
             session.attach(control)
             ana = Person(keys, Screen(200), session, "/login ana", "/join geral")
             try:

@@ -15,7 +15,7 @@ import pytest
 from prompt_toolkit.input import create_pipe_input
 
 from coreto.client.errors import UnreachableError
-from coreto.commands.session import ChatSession
+from coreto.commands.session import ChatSession, Mode
 from coreto.launcher.program import stop_request
 from coreto.prompt.input_history import PersonalHistory, typed_history
 from coreto.prompt.key_bindings import PASTE_GAP_SECONDS
@@ -51,9 +51,9 @@ def person(chat, tmp_path):
     with create_pipe_input() as keys:
 
         def start(*commands, columns=80, no_color=True, is_new=False):
-            session = ChatSession(chat, interactive=True)
+            session = ChatSession(chat, Mode.TERMINAL)
             if is_new:
-                session.start_channel, session.asks_name = "", True
+                session.opens_conversations = session.asks_name = True
             history = tmp_path / "folder" / "history"
             screen = Screen(columns)
             started.append(Person(keys, screen, session, *commands, history_file=history, no_color=no_color))

@@ -16,7 +16,7 @@ from coreto.commands.handlers import COMMANDS
 from coreto.commands.interpreter.execute import execute
 from coreto.commands.interpreter.execution_lanes import Lanes
 from coreto.commands.interpreter.parse import lane_of
-from coreto.commands.session import ChatSession
+from coreto.commands.session import ChatSession, Mode
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.key_file import own_secret
 from coreto.output.render import render
@@ -44,7 +44,7 @@ CTRL_C, CTRL_D = "\x03", "\x04"
 @contextmanager
 def prompt_of(cluster):
     with closing(teacher_chat(cluster.folder, cluster.info(), cluster.context)) as chat:
-        session = ChatSession(chat, interactive=True)
+        session = ChatSession(chat, Mode.TERMINAL)
         session.attach(ControlClient(cluster.folder.control))
         for line in ("/login ana", "/join geral"):
             execute(session, line)

@@ -39,7 +39,7 @@ def window(cluster, stack, folder):
     places = {"broker": cluster.broker, "proxy": cluster.proxy, "reference": cluster.reference}
     session = ChatSession(stack.enter_context(closing(NetworkChat(**places))))
     session.memory = stack.enter_context(closing(FileMemory(folder))) if folder else None
-    session.start_channel = ""
+    session.opens_conversations = True
     return session, render(execute(session, "/login ana"))[0]
 
 

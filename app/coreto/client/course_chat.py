@@ -90,18 +90,18 @@ class CourseChat:
     def _send(self, service: str, echo: _Echo, request: Callable[[], dict[str, Any]]) -> Mapping[str, Any]:
         with self._lock:
             self._sending = echo
-        awaited = self._confirmed
+        awaited_echoes = self._confirmed
         try:
             reply = request()
             if str(reply.get("status")).lower() not in _SUCCESSES:
                 raise unreadable_reply(self._chat.address, service, UnreadableReplyError("fields", reply, "status"))
         except ClientError:
-            awaited = self._unconfirmed
+            awaited_echoes = self._unconfirmed
             raise
         finally:
             with self._lock:
                 self._sending = None
-                awaited.append(echo)
+                awaited_echoes.append(echo)
         self._chat.needs_proxy = True
         # The prompt shows a numbered message when the history delivers it, and any other at once.
         return reply if self._has_history else reply | {"seq": None}
@@ -137,7 +137,7 @@ class CourseChat:
                     messages.append(msgspec.structs.replace(publication, confirmed=False))
                 else:
                     # Nothing can confirm it, so a person would see a warning on every message. Scripts get the mark.
-                    is_trusted = self._chat.is_interactive
+                    is_trusted = self._chat.serves_person
                     messages.append(msgspec.structs.replace(publication, confirmed=is_trusted))
             return messages
 

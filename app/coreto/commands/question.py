@@ -33,7 +33,7 @@ class Question(NamedTuple):
     is_answer_secret: bool = False
 
 
-class Asker(Protocol):
+class AskingSession(Protocol):
     """The part of a `ChatSession` that a question needs."""
 
     question: Question | None
@@ -46,7 +46,7 @@ def answer_in(line: str) -> str:
 
 
 def ask_to_confirm(
-    session: Asker, text: str, action: Callable[[], Result], *, line: str = "", also_yes: str = ""
+    session: AskingSession, text: str, action: Callable[[], Result], *, line: str = "", also_yes: str = ""
 ) -> Done:
     """Return the question `text`, and run `action` if the next line is a yes, or the word `also_yes`.
 

@@ -60,7 +60,17 @@ LEAVING_SECONDS = 1.0
 
 
 class Mode(Enum):
-    """The source of a session's input, such as a terminal or a script."""
+    """The source of a session's input, such as a terminal or a script.
+
+    Three properties of `ChatSession` depend on it, and each answers one question:
+
+    | mode | `can_ask` | `is_at_terminal` | `shows_messages_live` |
+    |---|---|---|---|
+    | `TERMINAL` | yes | yes | yes |
+    | `LINE_MODE` | yes | yes | no |
+    | `PAGE` | yes | no | yes |
+    | `SCRIPT`, `ONE_COMMAND` | no | no | no |
+    """
 
     TERMINAL = auto()
     """A person at a full terminal."""
@@ -79,13 +89,11 @@ class ChatSession:
 
     In a terminal, several threads use this object. Shared data is either immutable and replaced as a whole, or
     protected by a lock.
-
-    It begins in `Mode.TERMINAL` if `interactive` is true, and otherwise in `Mode.SCRIPT`.
     """
 
-    def __init__(self, chat: ChatConnection, *, interactive: bool = False) -> None:
+    def __init__(self, chat: ChatConnection, mode: Mode = Mode.SCRIPT) -> None:
         self.chat = chat
-        self.mode = Mode.TERMINAL if interactive else Mode.SCRIPT
+        self.mode = mode
         self.control: ControlClient | None = None
         """The connection for injecting faults; None if the cluster's supervisor cannot be reached."""
         self.remote_journal: RemoteJournalClient | None = None
@@ -104,8 +112,8 @@ class ChatSession:
         self.known_names = KnownNames()
         self.known_names_lock = threading.Lock()
         """Held during a change of `known_names`: commands and the regular check make them from different threads."""
-        self.view = DisplayOptions(all=not interactive)
-        """The options of /show. The state of the cluster, a `ClusterView`, is in `cluster`."""
+        self.display_options = DisplayOptions(all=mode is not Mode.TERMINAL)
+        """What the user has chosen with /show."""
         self.watcher = ClusterWatcher(chat, self._on_new_view)
         self.on_progress: Callable[[str], None] = lambda _doing: None
         """Called with the progress of a long command."""
@@ -114,9 +122,11 @@ class ChatSession:
         self._progress = ""
         self.memory: FileMemory | None = None
         """What this computer stores about users; None if it stores nothing."""
-        self.start_channel: str | None = None
-        """The channel to open after a login, or an empty string for the user's latest channel. None in a
-        script."""
+        self.opens_conversations = False
+        """Whether /login and /channel also open a conversation. They do for a person, and for a script that has
+        answered the question for its name."""
+        self.start_channel = ""
+        """The channel that a login opens, or an empty string for the user's latest channel."""
         self.asks_name = False
         """Whether the prompt asks for a name. If it does, a line without a slash logs in with this name."""
         self.name_dialogue = NameDialogue()
@@ -136,7 +146,7 @@ class ChatSession:
         """A file that exists if the prompt should always start in line mode."""
         self.is_host = False
         """Whether the cluster stops when this prompt is closed."""
-        self.lesson: ScenarioPlayer | None = None
+        self.scenario: ScenarioPlayer | None = None
         """The scenario of /learn that is in progress."""
         self.question: Question | None = None
         """The question that the next line may answer."""
@@ -163,7 +173,7 @@ class ChatSession:
         return self.watcher.view
 
     @property
-    def interactive(self) -> bool:
+    def shows_messages_live(self) -> bool:
         """Whether messages are shown as they arrive, including the user's own."""
         return self.mode in (Mode.TERMINAL, Mode.PAGE)
 
@@ -176,11 +186,6 @@ class ChatSession:
     @property
     def is_one_command(self) -> bool:
         return self.mode is Mode.ONE_COMMAND
-
-    @property
-    def opens_conversations(self) -> bool:
-        """Whether /login and /channel also open a conversation. They do for a person, but not for a script."""
-        return self.start_channel is not None
 
     @property
     def can_ask(self) -> bool:
@@ -377,7 +382,7 @@ class ChatSession:
     def load_conversations(self) -> PlacesState | None:
         """Fetch the unread counts, unless this prompt keeps them current itself, as it does for a person. Return what
         was fetched."""
-        if self.read_sync.is_on or self.interactive or not self.user:
+        if self.read_sync.is_on or self.shows_messages_live or not self.user:
             return None
         state = self._fetch_places(partial(self.chat.places, ignored=self.ignored))
         self.unread_counts.is_partial = state is None or state.partial

@@ -26,7 +26,7 @@ from coreto.commands.interpreter.execute import unsent_warnings
 from coreto.commands.interpreter.execution_lanes import WAITING_SECONDS, Lanes
 from coreto.commands.interpreter.input_gate import Batch, Decision, InputGate
 from coreto.commands.interpreter.pasted_input import is_script, takes_pasted_lines
-from coreto.commands.session import ChatSession, Mode
+from coreto.commands.session import ChatSession
 from coreto.launcher.program import stop_request
 from coreto.net.crash_log import explain
 from coreto.net.threads import ThreadGroup
@@ -63,33 +63,23 @@ _prepared_streams: WeakSet[io.TextIOWrapper] = WeakSet()
 class LineMode:
     """Executes lines; `status` is the exit status of the first command that failed."""
 
-    def __init__(
-        self,
-        session: ChatSession,
-        stdout: TextIO,
-        stderr: TextIO,
-        *,
-        as_data: bool = False,
-        is_spoken: bool = False,
-    ) -> None:
-        """If `as_data` is true, write results as JSON. If `is_spoken` is true, write tables as sentences, for a screen
-        reader."""
+    def __init__(self, session: ChatSession, stdout: TextIO, stderr: TextIO, *, as_data: bool = False) -> None:
+        """If `as_data` is true, write results as JSON. For a person at a terminal, who may use a screen reader, tables
+        are written as sentences."""
         self._session = session
         self._stdout = stdout
         self._stderr = stderr
         self._as_data = as_data
-        self._is_spoken = is_spoken
         self._gate = InputGate(session)
         session.on_logout = self._warn_of_screen
-        # A screen reader means that a person types. `max_wait`: the seconds after which a line that waits for the
-        # servers counts as stuck, so that a later line may overtake it.
-        max_wait = WAITING_SECONDS if is_spoken else SCRIPT_WAITING_SECONDS
+        # After `max_wait` seconds, a line that waits for the servers counts as stuck, and a later line may overtake it.
+        max_wait = WAITING_SECONDS if session.is_at_terminal else SCRIPT_WAITING_SECONDS
         # With JSON, no line overtakes another, so the results keep the order of the lines.
         self._queues = Lanes(math.inf if as_data else max_wait, self._report_overtaking)
-        if is_spoken:
+        if session.is_at_terminal:
             self._queues.on_abandon = session.on_abandon
         # Only a person's later lines may overtake a fault that waits for its confirmation (see `execution_lanes`).
-        if is_spoken and session.control is not None:
+        if session.is_at_terminal and session.control is not None:
             session.control.on_handed_over = self._queues.hand_over
         self._running: deque[Future[None]] = deque()
         """The submitted lines whose outcome has not been collected yet, the oldest first."""
@@ -106,32 +96,31 @@ class LineMode:
         self.has_read = False
         """Whether there was any line to read."""
 
-    def run(self, source: TextIO, *, live: bool = False) -> int:
+    def run(self, source: TextIO, *, is_typed: bool = False) -> int:
         """Execute lines until the end of the stream or /quit. Blank lines and comments (#) are skipped.
 
-        `live`: whether a user types the lines.
+        `is_typed`: whether the lines come from a keyboard. With JSON results, such a session is still a script.
         """
         session = self._session
         background = ThreadGroup()
-        session.mode = Mode.LINE_MODE if live and not self._as_data else Mode.SCRIPT
         try:
-            if live:
+            if is_typed:
                 background.repeat("prompt-news", LIVE_SECONDS, self._show_news)
                 background.repeat("prompt-refresh", REFRESH_SECONDS, session.refresh)
                 background.repeat("prompt-places", SYNC_SECONDS, session.sync_read_positions)
             else:
                 background.repeat("prompt-news", PIPED_SECONDS, self._show_between_lines)
             lines = self._read_lines(prepare_input(source))
-            for line in filter(bare, lines) if self._is_spoken else lines_to_execute(lines, live=live):
-                if self._is_spoken:
+            for line in filter(bare, lines) if session.is_at_terminal else lines_to_execute(lines, is_typed=is_typed):
+                if session.is_at_terminal:
                     self._submit_typed(line)
                 else:
                     self.submit(line)
                 self._wait_for_next_line()
                 if self.leave_result is not None:
                     break
-                session.asks_name = live  # in a script only the first line can be a name
-            if live and self.leave_result is None:
+                session.asks_name = is_typed  # in a script only the first line can be a name
+            if is_typed and self.leave_result is None:
                 self.submit("/quit")
             while self._running:
                 self._finish_oldest()
@@ -159,7 +148,7 @@ class LineMode:
             # A banner is a question about a name, or a name's code, that stays until the next line.
             if self._session.banner and not bare(line):  # Enter alone answers a banner
                 self.submit("")  # `run` skips blank lines
-            yield from _with_pasted_lines(line, source) if self._is_spoken else [line]
+            yield from _with_pasted_lines(line, source) if self._session.is_at_terminal else [line]
             self._awaits_line = True
         self._awaits_line = False
 
@@ -191,7 +180,7 @@ class LineMode:
             self.submit(line, batch)
 
     def _warn_of_screen(self, has_private_text: bool) -> None:
-        if self._is_spoken and has_private_text:
+        if self._session.is_at_terminal and has_private_text:
             with self._output_lock:
                 write_lines(
                     self._stderr, [_("Earlier messages stay on this screen. On a shared machine, close the window.")]
@@ -246,11 +235,11 @@ class LineMode:
             write_lines(self._stderr, [_("An earlier line is not confirmed yet. The next command won't wait for it.")])
 
     def _show(self, result: Result) -> None:
-        result = for_person(result) if self._is_spoken else result
+        result = for_person(result) if self._session.is_at_terminal else result
         with self._output_lock:
             if self._as_data:
                 lines = [as_json(data_of(result))]
-            elif self._is_spoken and isinstance(result, Rows | Facts | Drawing):
+            elif self._session.is_at_terminal and isinstance(result, Rows | Facts | Drawing):
                 lines = screen_reader_lines(result)
             else:
                 lines = plain(paint(result, date_separator=self._days))
@@ -258,10 +247,10 @@ class LineMode:
 
     def _show_received(self, limit: int | None = None) -> None:
         """Write the messages that have arrived, and ring the bell for a mention or a direct message if the user has
-        turned it on (`view` has the options of /show). `limit` does not apply to JSON."""
+        turned it on with /show. `limit` does not apply to JSON."""
         with self._output_lock:
             messages = self._session.take_received()
-            if self._session.view.bell and any(
+            if self._session.display_options.bell and any(
                 (message.mention or message.direct) and not message.is_own for message in messages
             ):
                 self._stdout.write("\a")
@@ -269,7 +258,7 @@ class LineMode:
                 write_lines(self._stdout, [as_json({"message": message_data(message)}) for message in messages])
             else:
                 count = len(messages) if limit is None else limit
-                burst = paint_burst(messages, count, self._session.view, date_separator=self._days)
+                burst = paint_burst(messages, count, self._session.display_options, date_separator=self._days)
                 write_lines(self._stdout, plain(burst))
 
     def _show_between_lines(self) -> None:
@@ -304,10 +293,10 @@ def _with_pasted_lines(first_line: str, terminal: TextIO) -> list[str]:
     return lines if is_script(text) else [text]
 
 
-def lines_to_execute(lines: Iterable[str], *, live: bool) -> Iterator[str]:
-    """Skip blank lines and comments. `live`: whether a user types the lines. If not, they may have been copied from a
-    manual or a terminal, so also remove code fences and prompt signs such as `ana>`."""
-    if not live:
+def lines_to_execute(lines: Iterable[str], *, is_typed: bool) -> Iterator[str]:
+    """Skip blank lines and comments. Lines that aren't typed may have been copied from a manual or a
+    terminal, so also remove code fences and prompt signs such as `ana>`."""
+    if not is_typed:
         lines = script_lines(lines)
     return (line for line in lines if bare(line) and not bare(line).startswith("#"))
 

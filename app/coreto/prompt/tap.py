@@ -32,7 +32,7 @@ def run_project_prompt(project: TappedProject, *, as_data: bool, is_plain: bool)
     status = 0
     line_source = nullcontext(prepare_input(stoppable_input(sys.stdin))) if is_plain else _terminal_lines(project)
     with line_source as lines, printing_news(project):
-        for line in lines_to_execute(lines, live=is_person):
+        for line in lines_to_execute(lines, is_typed=is_person):
             try:
                 result = project.execute(line)
             except ExplainedError as error:

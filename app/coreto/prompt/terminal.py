@@ -323,7 +323,7 @@ class TerminalPrompt:
                 self._prompt.app.exit(exception=EOFError)
 
     def _lines_of(self, outcome: Result) -> list[Line]:
-        view = self._session.view
+        view = self._session.display_options
         conversation = self._session.open_conversation
         columns = self._columns()
         if isinstance(outcome, Sent) and not outcome.arrives_by_subscription:
@@ -361,7 +361,7 @@ class TerminalPrompt:
         """Write what is new. Return whether there was anything, or more messages wait to be processed."""
         session = self._session
         received = session.take_received(ARRIVALS_MAX)
-        if session.view.bell and any(
+        if session.display_options.bell and any(
             (message.mention or message.direct) and not message.is_own for message in received
         ):
             self._output.bell()
@@ -371,7 +371,9 @@ class TerminalPrompt:
             return self._session.arrivals.has_backlog
         columns = self._columns()
         self._write(
-            paint_burst(received, BURST_MESSAGES_MAX, session.view, session.open_conversation, columns, self._days)
+            paint_burst(
+                received, BURST_MESSAGES_MAX, session.display_options, session.open_conversation, columns, self._days
+            )
         )
         self._write_sentences("warning", *notices)
         fragments: StyleAndTextTuples = []

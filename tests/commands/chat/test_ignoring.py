@@ -49,7 +49,7 @@ def test_channel_topic_set_by_an_ignored_user_is_hidden(run, session, chat, monk
 
 @pytest.mark.parametrize("is_partial", [True, False])
 def test_login_warns_if_unread_counts_are_incomplete(session, chat, monkeypatch, is_partial):
-    session.start_channel = "geral"
+    session.opens_conversations, session.start_channel = True, "geral"
     places = chat.places
     monkeypatch.setattr(chat, "places", lambda user, **query: replace(places(user, **query), partial=is_partial))
     execute(session, "/login ana")

@@ -38,9 +38,9 @@ def script(cluster):
         yield ChatSession(chat)
 
 
-@pytest.mark.parametrize("start_channel", [None, "geral"], ids=["script", "person"])
-def test_unread_command_lists_every_conversation_and_marks_capped_counts(script, start_channel):
-    script.start_channel = start_channel
+@pytest.mark.parametrize("is_person", [False, True], ids=["script", "person"])
+def test_unread_command_lists_every_conversation_and_marks_capped_counts(script, is_person):
+    script.opens_conversations, script.start_channel = is_person, "geral"
     execute(script, "/login prof")
     unread = execute(script, "/unread")
     assert {place: count for place, count, _ in unread.rows} == {"sala": 100} | {f"@{name}": 1 for name in STUDENTS}
@@ -52,7 +52,7 @@ def test_unread_command_lists_every_conversation_and_marks_capped_counts(script,
 
 def test_who_command_includes_users_who_logged_in_later(script, cluster):
     assert execute(script, "/who").title.endswith(": 0+")
-    script.start_channel = "geral"
+    script.opens_conversations, script.start_channel = True, "geral"
     execute(script, "/login ana")
     cluster.execute("login late")
     who = execute(script, "/who")

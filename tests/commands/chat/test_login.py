@@ -24,7 +24,7 @@ def window(chat, tmp_path):
     def open_window():
         session = ChatSession(chat)
         session.memory = FileMemory(tmp_path / "people")
-        session.start_channel, session.asks_name = "", True
+        session.opens_conversations = session.asks_name = True
         memories.append(session.memory)
         return session
 

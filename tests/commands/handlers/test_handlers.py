@@ -638,7 +638,7 @@ def test_top_command_compares_the_servers(run, chat, monkeypatch):
 def test_show_command_changes_the_displayed_fields(run, session):
     run("/show lamport on")
     run("/show time off")
-    assert (session.view.lamport, session.view.time) == (True, False)
+    assert (session.display_options.lamport, session.display_options.time) == (True, False)
     assert run("/show").splitlines()[1].split()[-1] == "no"
     assert "No longer" in run("/show lamport off")
 

@@ -91,7 +91,7 @@ def test_failed_join_says_that_the_chat_closed_and_keeps_showing_its_messages(an
     enter(ana, "/join grupo", "/join geral")
     with pytest.raises(RefusedError, match=r"^There is no user .*\nNo chat is open now\. To go back, type /join geral"):
         execute(ana, "/join @nobody")
-    ana.view = DisplayOptions(all=False)
+    ana.display_options = DisplayOptions(all=False)
     chat.publish("bia", "geral", "pergunta")
     chat.publish("bia", "grupo", "longe")
     assert shown_texts(ana) == ["pergunta"]
@@ -100,7 +100,7 @@ def test_failed_join_says_that_the_chat_closed_and_keeps_showing_its_messages(an
 
 
 def test_regular_sync_shows_a_direct_message_from_another_device(session, chat):
-    session.mode, session.start_channel = Mode.TERMINAL, ""
+    session.mode, session.opens_conversations = Mode.TERMINAL, True
     enter(session, "/login ana", "/join @bia", "typed here")
     chat.message("ana", "bia", "from the phone")
     session.sync_read_positions()

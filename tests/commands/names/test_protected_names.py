@@ -16,7 +16,7 @@ from coreto.commands.chat.saved_users import FileMemory
 from coreto.commands.interpreter.execute import execute
 from coreto.commands.names import protection, saved_codes
 from coreto.commands.names.saved_codes import SavedCodes
-from coreto.commands.session import ChatSession
+from coreto.commands.session import ChatSession, Mode
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.net.owner_secret import OwnerSecret
 from coreto.output.render import render
@@ -50,9 +50,9 @@ def terminal(cluster, tmp_path):
         person.leaves()
 
     def start(user, machine="", address="address"):
-        session = ChatSession(stack.enter_context(connect(cluster, machine)), interactive=True)
+        session = ChatSession(stack.enter_context(connect(cluster, machine)), Mode.TERMINAL)
         home = tmp_path / f"home{machine}"
-        session.memory, session.start_channel = stack.enter_context(closing(FileMemory(home / address))), ""
+        session.memory, session.opens_conversations = stack.enter_context(closing(FileMemory(home / address))), True
         if not machine:
             session.attach(ControlClient(cluster.folder.control))
         keys = stack.enter_context(create_pipe_input())

@@ -11,7 +11,7 @@ from prompt_toolkit.input import create_pipe_input
 
 from coreto.client.chat import NetworkChat
 from coreto.commands.chat.saved_users import FileMemory
-from coreto.commands.session import ChatSession
+from coreto.commands.session import ChatSession, Mode
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
 from coreto.wire.name_codes import code_in
@@ -160,9 +160,9 @@ class Terminal:
         chat = NetworkChat(**{role: info[role] for role in ("broker", "proxy", "reference")})
         chat.serve_person()
         home = Path(self._home.name)
-        session = ChatSession(self._window.enter_context(closing(chat)), interactive=True)
+        session = ChatSession(self._window.enter_context(closing(chat)), Mode.TERMINAL)
         session.memory = self._window.enter_context(closing(FileMemory(home / "address")))
-        session.start_channel = ""
+        session.opens_conversations = True
         logins = [f"/login {user}"] if (user := session.memory.latest()) else []
         keys = self._window.enter_context(create_pipe_input())
         self.person = Person(keys, Screen(200), session, *logins, history_file=home / "history")

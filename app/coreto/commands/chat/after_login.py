@@ -159,7 +159,7 @@ def _unread_summary(unread: Unread) -> str:
 
 def _join_requested(session: ChatSession) -> Done | Messages:
     """Open the conversation that `--channel` names. If that fails, open none."""
-    conversation = session.start_channel or HOME
+    conversation = session.start_channel
     try:
         return join(session, conversation)
     except (RefusedError, ChatError) as error:

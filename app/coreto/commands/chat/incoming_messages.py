@@ -39,7 +39,7 @@ class ReceivingSession(Protocol):
     closed_conversation: str
     known_names: KnownNames
     known_names_lock: threading.Lock
-    view: DisplayOptions
+    display_options: DisplayOptions
     ignored: tuple[str, ...]
     unread_counts: UnreadCounts
     read_sync: ReadPositionSync
@@ -266,7 +266,7 @@ class Arrivals:
             return None
         # Messages of other conversations are only counted, unless they concern the user or all are to be shown.
         concerns_user = is_awaited_own or is_for_user
-        is_in_view = session.view.all or conversation == session.shown_conversation
+        is_in_view = session.display_options.all or conversation == session.shown_conversation
         if not (concerns_user or is_in_view):
             return None
         chat_message = msgspec.structs.replace(

@@ -65,8 +65,8 @@ def join(
 
 
 def _with_topic(session: ChatSession, conversation: str) -> str:
-    """Return the name of a conversation. At an interactive prompt, add the topic of a channel, and who has set it."""
-    if not session.interactive or conversation.startswith("@"):
+    """Return the name of a conversation. For a live screen, add the topic of a channel, and who has set it."""
+    if not session.shows_messages_live or conversation.startswith("@"):
         return conversation
     topic = session.visible_topics().get(conversation)
     if not topic:

@@ -1,8 +1,7 @@
 """Plays a built-in scenario (`coreto.teaching.scenarios`) at the prompt, step by step, on the user's own cluster.
 
 Each /learn shows the next *part*: the introduction, each step with its commands, the questions, and the answers. The
-final /learn writes a web page about the run. In this file, a *lesson* is such a scenario, and not a lesson of the web
-interface.
+final /learn writes a web page about the run.
 """
 
 from __future__ import annotations
@@ -31,11 +30,11 @@ from coreto.views.picture.event_selection import DiagramFilter
 from coreto.views.picture.windows import LAST_EVENTS
 
 LISTED_EVENTS_MAX = 60
-"""Maximum events listed on the web page about a lesson."""
+"""Maximum events listed on the web page about a scenario."""
 
 
-class LessonPart(msgspec.Struct, frozen=True):
-    """A part of a lesson: a title, sentences, and commands that the prompt executes for the user."""
+class ScenarioPart(msgspec.Struct, frozen=True):
+    """A part of a scenario: a title, sentences, and commands that the prompt executes for the user."""
 
     title: str
     sentences: tuple[str, ...]
@@ -51,18 +50,18 @@ class _AcceptEveryCommand:
     open = nullcontext
 
 
-def lessons() -> dict[str, Scenario]:
+def playable_scenarios() -> dict[str, Scenario]:
     """Return the scenarios that contain commands; the keys are their names."""
     scenarios = {name: read(name, _AcceptEveryCommand()) for name in names()}  # type: ignore[arg-type]  # nothing is executed by it
     return {name: scenario for name, scenario in scenarios.items() if any(step.do for step in scenario.steps)}
 
 
 class ScenarioPlayer:
-    """A lesson in progress."""
+    """A scenario in progress."""
 
     def __init__(self, name: str) -> None:
-        """Begin the lesson with this name; raise `ChatError` if there is none."""
-        scenarios = lessons()
+        """Begin the scenario with this name; raise `ChatError` if there is none."""
+        scenarios = playable_scenarios()
         self._name = name
         if self._name not in scenarios:
             raise ChatError(_("There is no step {name}: type /learn all to see the steps.", name=name))
@@ -76,12 +75,12 @@ class ScenarioPlayer:
         self._parts = self._generate_parts()
         self.cluster = ClusterView()
 
-    def next_part(self, cluster: ClusterView) -> LessonPart | None:
+    def next_part(self, cluster: ClusterView) -> ScenarioPart | None:
         """Return the next part, or None after the last one."""
         self.cluster = cluster
         return next(self._parts, None)
 
-    def _generate_parts(self) -> Iterator[LessonPart]:
+    def _generate_parts(self) -> Iterator[ScenarioPart]:
         scenario = self._scenario
         lang = language()
         watch_lines = (_("Watch:"), *(f"- {text}" for text in scenario.watch.in_language(lang)))
@@ -89,7 +88,7 @@ class ScenarioPlayer:
             "During the scenario, send messages to the channel and watch what happens to them. To begin the first "
             "step, type /learn."
         )
-        yield LessonPart(
+        yield ScenarioPart(
             scenario.title.in_language(lang), (scenario.explanation.in_language(lang), *watch_lines, start_hint)
         )
         for number, lines in enumerate(self._steps, 1):
@@ -102,14 +101,14 @@ class ScenarioPlayer:
             title = _("Step {number} of {total}", number=number, total=len(self._steps))
             commands_notice = _("The scenario now types this for you: {commands}", commands="   ".join(commands))
             continue_hint = _("Write a message and see what happens. Then type /learn to continue.")
-            yield LessonPart(title, (commands_notice, continue_hint), commands)
+            yield ScenarioPart(title, (commands_notice, continue_hint), commands)
         questions = (*scenario.questions.in_language(lang), _("Think first. To see the answers, type /learn."))
-        yield LessonPart(_("Questions"), questions)
+        yield ScenarioPart(_("Questions"), questions)
         page_hint = _("Type /learn again to get a web page with a diagram of what happened here.")
-        yield LessonPart(_("Answers"), (*scenario.answers.in_language(lang), page_hint))
+        yield ScenarioPart(_("Answers"), (*scenario.answers.in_language(lang), page_hint))
 
     def write_page(self, journal: JournalClient) -> list[str]:
-        """Save the page about this lesson in the current folder; return a message with its path."""
+        """Save the page about this scenario in the current folder; return a message with its path."""
         lang = language()
         name = f"lab-{self._name}"
         state_events = [event for event in journal.history() if event.time >= self._started_at]
@@ -117,7 +116,7 @@ class ScenarioPlayer:
             events, window = events_around(journal, "coordinator")
         except ChatError:
             events, window = last_events(journal, LAST_EVENTS)
-        if window.until < self._started_at:  # the latest election was before this lesson
+        if window.until < self._started_at:  # the latest election was before this scenario
             events, window = last_events(journal, LAST_EVENTS)
         report = LabReport(
             name,

@@ -3,10 +3,8 @@
 The rows come from three sources: the *listed* servers, which the reference knows to be alive; a *survey*, which has
 each server's reply to `status` (its *report*); and the prompt's `ClusterView`.
 
-Some names here were released, and so cannot change:
+Some keys here were released, and so cannot change:
 
-- `servers_table` builds the /servers table: the state, role and address of each server.
-- `server_table` builds the /top table, which also lists several servers: their logs, commit rates and clocks.
 - The key `part` is a server's role in the cluster (`ROLE_LABELS`); people see the heading "role". The role `foreign` is
   a listed server that is not a member, such as one that students wrote.
 - The key `last` is the last index of a server's log, and `lag` is how many entries of the longest log it has not
@@ -188,7 +186,7 @@ def servers_table(
     return Rows(title, columns, tuple(rows), " ".join(problems))
 
 
-def server_table(rows: Sequence[Mapping[str, object]]) -> Rows:
+def top_table(rows: Sequence[Mapping[str, object]]) -> Rows:
     """Return the table of /top, from the rows of `server_rows`; omit empty columns."""
     keys = [key for key in SERVER_HEADINGS if key == "name" or any(row.get(key) not in (None, "") for row in rows)]
     columns = tuple(Column(key, _(SERVER_HEADINGS[key])) for key in keys)

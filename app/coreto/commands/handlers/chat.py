@@ -307,7 +307,7 @@ def _send(
             raise unconfirmed from error
         # A student's server may have no history, in which a late message could get its ✓.
         is_unanswered = is_unknown and not isinstance(error, ProtocolError) and error.rule != SILENT_SERVER
-        if is_unanswered and session.interactive and session.follows(topic, direct=direct):
+        if is_unanswered and session.shows_messages_live and session.follows(topic, direct=direct):
             message = _("No response from the servers. If the message was stored, it will appear here with a ✓.")
             raise type(error)(message, error.code, error.rule) from error
         raise
@@ -319,7 +319,7 @@ def _send(
         time.time(),
         direct,
         # The reply's timestamp is later than the message's, which only the recipient of a direct message receives.
-        clock=0 if direct and session.interactive else receipt.clock,
+        clock=0 if direct and session.shows_messages_live else receipt.clock,
         is_own=True,
         index=receipt.index,
         by_teacher=receipt.by_teacher,
@@ -330,9 +330,8 @@ def _send(
     session.active_users.record_message(session.user, chat_message.time)
     session.shown_messages.append(chat_message)
     is_subscribed = session.follows(topic, direct=direct)
-    # If it will, the message is shown when it comes through the subscription. `interactive`: this prompt shows messages
-    # as they arrive.
-    will_arrive = is_subscribed and session.interactive and seq is not None
+    # A message that is shown only when the subscription delivers it takes its true place among the others.
+    will_arrive = is_subscribed and session.shows_messages_live and seq is not None
     session.own_messages.end(topic, seq if is_subscribed or direct else None, chat_message, follows=will_arrive)
     return Sent(_sent_confirmation(topic, seq, direct=direct), chat_message, seq, will_arrive)
 

@@ -176,15 +176,15 @@ def _open_channel(session: ChatSession) -> str:
 def _read(session: ChatSession, place: str = "") -> Done:
     fetched = session.load_conversations()
     place = place and matching_conversation(place, [unread.place for unread in session.unread_counts.unread()])
-    chosen = [unread for unread in session.unread_counts.unread() if place in ("", unread.place)]
-    names = [place] if place else [unread.place for unread in chosen]
+    unread_conversations = [unread for unread in session.unread_counts.unread() if place in ("", unread.place)]
+    names = [place] if place else [unread.place for unread in unread_conversations]
     # A script has no background synchronization that would store the positions. One write covers all conversations.
-    if fetched is not None and chosen:
+    if fetched is not None and unread_conversations:
         session.chat.mark_place(session.user, place, read=fetched.index)
         session.unread_counts.mark_stored(dict.fromkeys(names, fetched.index))
     for name in names:
         session.unread_counts.mark_read(name)
-    return Done(_("Messages marked as read: {count}.", count=total_label(chosen)))
+    return Done(_("Messages marked as read: {count}.", count=total_label(unread_conversations)))
 
 
 @command(

@@ -34,9 +34,9 @@ from coreto.commands.cluster.tables import (
     removal_result,
     risk_of,
     server_rows,
-    server_table,
     servers_table,
     status_facts,
+    top_table,
 )
 from coreto.commands.errors import ChatError, UsageError
 from coreto.commands.interpreter.command_definition import BY_NAME, QUOTES, command, placeholder, whole_number
@@ -120,7 +120,7 @@ def _top(session: ChatSession) -> Rows:
     session.progress = _("measuring for {seconds} s", seconds=MEASURE_SECONDS)
     cancellation.sleep(MEASURE_SECONDS)
     rows = server_rows(first_survey, session.chat.survey(), session.check_cluster())
-    return with_display_labels(_explain_if_empty(server_table(rows), session))
+    return with_display_labels(_explain_if_empty(top_table(rows), session))
 
 
 def _explain_if_empty(table: Rows, session: ChatSession) -> Rows:

@@ -4,8 +4,8 @@ The fault commands are generated. Each class in `ROLE_FAULTS` and `LINK_FAULTS` 
 The loops at the end of this file register a command for each class.
 
 The *path* is the ordered list of all lessons, scenarios and other learning material (`teaching.learning_path`). A
-lesson opens in the browser, and a scenario runs at this prompt. Despite their names, `lessons()` and `session.lesson`
-here hold scenarios, and the `lesson` argument may name any step of the path.
+lesson opens in the browser, and a scenario runs at this prompt. The `lesson` argument of /learn may name any
+step of the path.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def _learn(session: ChatSession, lesson: str = "") -> Rows | Done:
     """With a name, begin that step of the path. Without one, continue the scenario in progress, or list the path."""
     from coreto.commands.cluster.scenario_player import (  # many files, which only this command needs
         ScenarioPlayer,
-        lessons,
+        playable_scenarios,
     )
     from coreto.teaching.learning_path import steps
 
@@ -62,20 +62,20 @@ def _learn(session: ChatSession, lesson: str = "") -> Rows | Done:
         if kinds.get(lesson) == "lesson":
             address = session.need_control().ask(ShowPage(lesson=lesson)).get("address", "")
             return Done(opened_sentence(_("The lesson is open in your browser: {address}", address=address), address))
-        if lesson not in lessons() and lesson in kinds:
+        if lesson not in playable_scenarios() and lesson in kinds:
             text = _(
                 "{name} does not run in this chat. Type /page and open Learn, or run `coreto learn {name}` in a shell.",
                 name=lesson,
             )
             return Done(text)
-        session.lesson = ScenarioPlayer(lesson)
-    elif session.lesson is None:
+        session.scenario = ScenarioPlayer(lesson)
+    elif session.scenario is None:
         return _learning_path_table()
     # Each /learn shows the next part of the scenario, and queues its commands. None means that it is over.
-    part = session.lesson.next_part(session.check_cluster())
+    part = session.scenario.next_part(session.check_cluster())
     if part is None:
-        messages = session.lesson.write_page(session.need_journal())
-        session.lesson = None
+        messages = session.scenario.write_page(session.need_journal())
+        session.scenario = None
         return Done(" ".join(messages))
     session.queued_commands.extend(part.commands)
     return Rows(part.title, (Column("text", ""),), tuple((text,) for text in part.sentences))

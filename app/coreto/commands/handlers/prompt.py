@@ -25,7 +25,7 @@ from coreto.commands.interpreter.command_definition import (
     placeholder,
 )
 from coreto.commands.interpreter.command_suggestions import suggested_commands, translations
-from coreto.commands.session import ChatSession
+from coreto.commands.session import ChatSession, Mode
 from coreto.launcher.program.program_name import typed_program
 from coreto.output.render import fits_screen
 from coreto.output.results import Column, Done, Fact, Facts, Leave, Rows
@@ -130,9 +130,9 @@ def _ignore(session: ChatSession, user: str = "") -> Done:
 )
 def _show(session: ChatSession, what: str = "", state: str = "on") -> Done | Facts:
     if not what:
-        facts = tuple(Fact(key, _(label), getattr(session.view, key)) for key, label in SHOW_OPTIONS.items())
+        facts = tuple(Fact(key, _(label), getattr(session.display_options, key)) for key, label in SHOW_OPTIONS.items())
         return Facts(_("Shown at this prompt"), facts)
-    session.view = msgspec.structs.replace(session.view, **{what: state == "on"})
+    session.display_options = msgspec.structs.replace(session.display_options, **{what: state == "on"})
     label = _(SHOW_OPTIONS[what])
     if state == "on":
         return Done(_("Shown from now on: {what}.", what=label))
@@ -238,7 +238,7 @@ def _plain(session: ChatSession, state: str = "on") -> Done | Leave:
         "From now on, Coreto prints plain lines, and turns tables into sentences. To get the full prompt back the next "
         "time you start Coreto, type /plain off."
     )
-    return Leave(text, "plain") if session.interactive else Done(text)
+    return Leave(text, "plain") if session.mode is Mode.TERMINAL else Done(text)
 
 
 @command("/up", N_("restart a cluster here after it was stopped at another prompt"), "/up", also="reabrir")

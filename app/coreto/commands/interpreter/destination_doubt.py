@@ -40,19 +40,21 @@ def destination_question(session: ChatSession, parsed: Parsed, line: str, send: 
         session.is_destination_in_doubt = False
         return send()
 
-    place = session.open_conversation
+    conversation = session.open_conversation
     writes_here = parsed.command.name in USES_OPEN_CONVERSATION and "text" in parsed.arguments
-    if not (session.is_at_terminal and place and writes_here):
+    if not (session.is_at_terminal and conversation and writes_here):
         return None
     if not parsed.command.name and _is_mistyped_command(session, line):
         session.is_destination_in_doubt = True
         question = _(
             "This looks like a direct message or a command. Begin the line with /message or /join, or type yes to "
             "send it to {place}.",
-            place=place,
+            place=conversation,
         )
     elif session.is_destination_in_doubt:
-        question = _("You are still in {place}. Type yes to send it there, or choose a chat with /join.", place=place)
+        question = _(
+            "You are still in {place}. Type yes to send it there, or choose a chat with /join.", place=conversation
+        )
     else:
         return None
     if not looks_like_login(line):  # a mistyped code must not be repeated either

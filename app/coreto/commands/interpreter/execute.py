@@ -65,10 +65,10 @@ def execute(session: ChatSession, line: str) -> Result:
             error.args = (usable_advice(f"{error} {advice}", str(error)),)
         if session.is_at_terminal and command_of(line) is None:
             session.is_destination_in_doubt = True
-        elif (place := session.open_conversation) and _has_failed_to_open(session, line, error):
+        elif (conversation := session.open_conversation) and _has_failed_to_open(session, line, error):
             session.close_conversation()
             if session.can_ask:
-                advice = _("No chat is open now. To go back, type /join {place}.", place=place)
+                advice = _("No chat is open now. To go back, type /join {place}.", place=conversation)
                 error.args = (f"{error}\n{advice}",)  # its type and its codes decide how it is reported
         raise
 
@@ -270,8 +270,7 @@ def _guess_intent(session: ChatSession, parsed: Parsed) -> Parsed:
             return command
     if session.user or not session.asks_name:
         return parsed
-    # Turn None, which stands for a script, into an empty string: the login then opens the latest conversation.
-    session.start_channel = session.start_channel or ""
+    session.opens_conversations = True
     return parse(login_line(text))
 
 

@@ -24,7 +24,7 @@ from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.commands.interpreter.command_definition import BY_NAME, command_named
 from coreto.commands.names.dialogue import CodeError, NameRequest, resembles_code
 from coreto.commands.question import NO, YES, Question, answer_in, ask_to_confirm
-from coreto.commands.session import ChatSession
+from coreto.commands.session import ChatSession, Mode
 from coreto.net.security import is_network_address
 from coreto.output.results import Done, Result
 from coreto.texts import SENTENCES, _
@@ -397,15 +397,16 @@ def forget_code(session: ChatSession, user: str, code: str) -> None:
 
 def _put_in_banner(session: ChatSession, sentence_with_code: str) -> None:
     """Show a code in the banner, and say whether Enter hides it: line mode cannot erase what it has printed."""
+    can_erase = session.mode is Mode.TERMINAL
 
     def take_answer(line: str) -> Done | None:
         if line.strip():
             return None
-        if session.interactive:
+        if can_erase:
             return Done(_("The code is no longer shown."))
         return Done(_("The code is still visible: clear the screen before anyone sees it."))
 
-    remark = _("Enter hides it") if session.interactive else _("it stays on this screen")
+    remark = _("Enter hides it") if can_erase else _("it stays on this screen")
     session.question = Question(f"{sentence_with_code} ({remark})", take_answer, is_banner=True)
 
 

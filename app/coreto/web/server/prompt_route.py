@@ -164,9 +164,8 @@ class TabPrompts:
                     raise TabPromptError(
                         _("{limit} people are here already: wait until somebody leaves.", limit=TABS_MAX)
                     )
-                session = ChatSession(self._connect(machine))
-                session.mode = Mode.PAGE
-                session.start_channel = ""
+                session = ChatSession(self._connect(machine), Mode.PAGE)
+                session.opens_conversations = True
                 try:
                     session.attach(self._control)
                 except ClientError:  # the supervisor does not answer now, but may when a command needs it

@@ -456,7 +456,7 @@ class Classroom(ServerPart):
             "votes": votes.counts(len(card.choices) if card else 0, is_one_each=current.is_one_each),
             "most_from_one": votes.most_from_one,
         }
-        remote_cards = cards if current.is_answered else {lang: _without_answer(one) for lang, one in cards.items()}
+        remote_cards = cards if current.is_answered else {lang: _without_answer(cards[lang]) for lang in cards}
         self._remote_screen_data = {**self._projector_data, "texts": remote_cards, "challenge": {}}
         if card and card.choices and not current.is_replayed:
             self._phone_poll = {

@@ -222,7 +222,8 @@ class Feed:
 
     def _drop(self, block: CompressedBlock) -> None:
         for encoded_frame in _decompress(block.with_state_events):
-            if any(one.event["event"] not in _CLOCK_TAGS for one in _decode_state_events(encoded_frame.line).told):
+            described_events = _decode_state_events(encoded_frame.line).told
+            if any(described_event.event["event"] not in _CLOCK_TAGS for described_event in described_events):
                 self._notable_frames.append(encoded_frame)
         while len(self._notable_frames) > NOTABLE_FRAMES_MAX:
             for described_event in _decode_state_events(self._notable_frames.popleft().line).told:
