@@ -114,7 +114,7 @@ def test_full_inbox_refetches_stored_messages_and_logs_how_many_were_skipped(wor
     wait_until(arrived.is_set, "the page is read")
     assert not world.broker.poll(100)
     world.publish(item(0), Publication("geral", False, "bia", "text 4", 4, 104, "id-4", 1.5, 99))
-    wait_until(lambda: world.inbox.lamport >= 99, "both publications are read")
+    wait_until(lambda: world.inbox._lamport.value >= 99, "both publications are read")
     assert world.numbers(3) == geral(1, 2, 3)
     wait_until(lambda: world.broker.poll(0), "the fetch is repeated")
     world.answer([row(4)])

@@ -334,7 +334,7 @@ class FakeChat:
         status = {"voters": ["s1", "s2", "s3"], "epoch": 4, "last": 9, "commit": 9, "applied": 9, "clock": 5}
         roles = {"s3": "coordinator"}
         return [
-            SurveyedServer(name, rank, {**status, "role": roles.get(name, "follower")}, 0.003, 0.001, float(self.count))
+            SurveyedServer(name, rank, {**status, "role": roles.get(name, "follower")}, 0.003, float(self.count))
             for rank, name in enumerate(self.alive, 1)
         ]
 

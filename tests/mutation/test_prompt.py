@@ -236,7 +236,8 @@ def test_unread_counts_continue_from_the_servers_count():
     )
     assert not counts.update(PlaceState("lab", True, 5, 9, 0, 0), 11)
     assert (counts.unstored_positions(""), counts.unstored_positions("lab")) == ({}, {"lab": 12})
-    assert (counts.mark_read("lab"), counts.unread(), counts.read_position("lab")) == (5, [], 12)
+    counts.mark_read("lab")
+    assert (counts.unread(), counts.read_position("lab")) == ([], 12)
     assert counts.update(PlaceState("lab", True, 5, 9, 4, 0), 12)  # counted from before the reading
     counts.on_message("lab", 13, counts=True, mention=False)
     assert (counts.unread(), counts.unstored_positions("")) == ([Unread("lab", 1, 0)], {"lab": 12})

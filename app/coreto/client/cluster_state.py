@@ -28,8 +28,6 @@ class SurveyedServer(msgspec.Struct, frozen=True):
     """The data of the server's reply to `status`."""
     offset: float | None = None
     """Seconds by which the server's clock is ahead of this computer's."""
-    round_trip: float | None = None
-    """Seconds from the request to the reply."""
     received_at: float = 0.0
     """Time of the reply, in seconds of `time.perf_counter`."""
     error: str = ""
@@ -46,4 +44,4 @@ def _surveyed_server(reply: ServerAnswer) -> SurveyedServer:
     if answer is None:
         return SurveyedServer(server.name, server.rank, error=str(reply.error))
     offset = answer.clock_offset(TIMESTAMP_KEY)
-    return SurveyedServer(server.name, server.rank, answer.data, offset, answer.round_trip, answer.received_at)
+    return SurveyedServer(server.name, server.rank, answer.data, offset, answer.received_at)

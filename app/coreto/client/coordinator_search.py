@@ -18,7 +18,6 @@ from coreto.net import cancellation
 from coreto.net.sockets import Context
 from coreto.texts import _
 from coreto.wire.replies import read_names
-from coreto.wire.timestamps import TimestampKind
 
 POLL_INTERVAL = 0.2
 """Seconds between two requests to a server."""
@@ -35,11 +34,11 @@ def wait_established(context: Context, addresses: Mapping[str, str], seconds: fl
     servers = [ListedServer(name, 0, address, coordinator=False) for name, address in addresses.items()]
     while True:
         next_poll_at = time.monotonic() + POLL_INTERVAL
-        statuses = _statuses(context, servers, STATUS_TIMEOUT_MS)
+        statuses = _statuses(context, servers)
         voters = _reported_voters(statuses) or set(addresses)
         # If there are voters that the caller does not know, as in a lab, find them through the servers that it knows.
         if not voters <= addresses.keys():
-            statuses = _statuses(context, Directory.of_servers(dict(addresses)).ask_servers(context), STATUS_TIMEOUT_MS)
+            statuses = _statuses(context, Directory.of_servers(dict(addresses)).ask_servers(context))
         voter_statuses = {name: statuses[name] for name in voters & statuses.keys()}
         if coordinator := _majority_coordinator(voter_statuses, len(voters)):
             return coordinator
@@ -64,10 +63,8 @@ def _reported_voters(statuses: Mapping[str, Mapping[str, Any]]) -> set[str]:
     return voters
 
 
-def _statuses(
-    context: Context, servers: list[ListedServer], timeout_ms: int, timestamp: TimestampKind = "float"
-) -> dict[str, dict[str, Any]]:
-    replies = ask_each(context, servers, "status", timestamp, timeout_ms)
+def _statuses(context: Context, servers: list[ListedServer]) -> dict[str, dict[str, Any]]:
+    replies = ask_each(context, servers, "status", timeout_ms=STATUS_TIMEOUT_MS)
     return {reply.server.name: reply.answer.data for reply in replies if reply.answer is not None}
 
 

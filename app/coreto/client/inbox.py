@@ -184,11 +184,6 @@ class InboxWorker(Worker):
         return [state.received.popleft() for _number in range(len(state.received))]  # the thread may append meanwhile
 
     @property
-    def lamport(self) -> int:
-        """The greatest Lamport timestamp that was sent or received."""
-        return self._lamport.value
-
-    @property
     def has_proxy(self) -> bool:
         """Whether the proxy is connected. On a slow network, a loss counts only after the time that reconnecting
         takes."""
@@ -383,4 +378,4 @@ class InboxWorker(Worker):
 def _as_received(item: Publication | ChannelChange) -> Received | ChannelChange:
     if isinstance(item, ChannelChange):
         return item
-    return Received(*msgspec.structs.astuple(item), confirmed=item.seq > 0)
+    return Received(**msgspec.structs.asdict(item), confirmed=item.seq > 0)

@@ -23,7 +23,7 @@ from coreto.net.own_address import LOOPBACK, host_of
 from coreto.net.sockets import Context
 from coreto.texts import _
 from coreto.texts.flag_advice import usable_advice
-from coreto.wire.replies import read_numbers
+from coreto.wire.replies import read_names, read_numbers
 from coreto.wire.timestamps import TimestampKind
 
 LOOKUPS_MAX = 5
@@ -302,11 +302,7 @@ def _parse_members(data: dict[str, Any], live_servers: Sequence[ListedServer]) -
     return Members(
         str(data.get("cluster", "")),
         str(data.get("coordinator", "")),
-        _parse_names(data.get("voters")),
-        _parse_names(data.get("learners")),
+        tuple(read_names(data.get("voters"))),
+        tuple(read_names(data.get("learners"))),
         tuple(live_servers),
     )
-
-
-def _parse_names(value: object) -> tuple[str, ...]:
-    return tuple(map(str, value)) if isinstance(value, list | tuple) else ()

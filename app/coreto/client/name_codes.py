@@ -23,10 +23,6 @@ class Codes:
         """Return the code of a name, or an empty string."""
         return self._codes.get(stored_name(user), "")
 
-    def __contains__(self, code: object) -> bool:
-        """Whether this is the code of any name. The values are copied, because another thread may change them."""
-        return code in tuple(self._codes.values())
-
     def keep(self, user: str, code: str) -> None:
         self._codes[stored_name(user)] = code
 

@@ -28,9 +28,7 @@ from tests.support.observations import observed, viewed
 
 
 def report(name, role, **status):
-    return SurveyedServer(
-        name, int(name[1:]), {"role": role, "last": 9, "epoch": 4, "commit": 9, **status}, 0.0, 0.001, 1.0
-    )
+    return SurveyedServer(name, int(name[1:]), {"role": role, "last": 9, "epoch": 4, "commit": 9, **status}, 0.0, 1.0)
 
 
 def test_members_are_listed_as_voters_or_learners(session):

@@ -401,6 +401,7 @@ def test_first_fetch_is_repeated_as_soon_as_there_is_an_endpoint():
 )
 def test_inbox_uses_a_shared_history_page_only_if_it_continues_the_same_channel(fetch, created, delivered):
     inbox = Inbox(DEFAULTS)
-    inbox.follow("geral", direct=False, now=BEGAN, after=0, created=5)
+    inbox.follow("geral", direct=False, now=BEGAN, after=0)
+    inbox.on_history(*inbox.fetches(), HistoryPage((), index=6, created=5), BEGAN)
     inbox.on_shared_history(fetch, HistoryPage(tuple(items(1, 2)), index=12, created=created), NOW)
     assert [message.seq for message in inbox.take()] == delivered

@@ -10,7 +10,6 @@ Before that, a named coordinator and a claim of the whole log must have been tru
 import sys
 from collections import Counter
 
-from coreto.commands.cluster.health import verdict
 from coreto.texts import speaking
 from tests.simulator.screens.prompt import Prompt
 from tests.simulator.screens.world import ROLES, SAMPLE_SECONDS, World
@@ -44,9 +43,9 @@ def run(seed, counts, steps=()):
     for prompt in prompts:
         health, truths = _type_status(world, prompt)
         false = [*_false_at_once(health, truths), *_false_voters(world, prompt, health, truths)]
-        false += _false_verdict(world, verdict(health), health, truths)
-        findings += [f"{prompt.name}: {text} ({verdict(health)})" for text in false]
-        is_unknown = "state unknown" in verdict(health) or any(server.state == "unknown" for server in health.servers)
+        false += _false_verdict(world, health.verdict, health, truths)
+        findings += [f"{prompt.name}: {text} ({health.verdict})" for text in false]
+        is_unknown = "state unknown" in health.verdict or any(server.state == "unknown" for server in health.servers)
         has_majority = all(truth.coordinator for truth in truths) and (prompt.has_ports or world.write())
         counts["screens"] += 1
         counts["screens with a reachable majority"] += has_majority
@@ -75,7 +74,7 @@ def _type_status(world, prompt):
 def _false_at_once(health, truths):
     if health.coordinator and not any(truth.coordinator == health.coordinator for truth in truths):
         yield f"coordinator: {health.coordinator} is not"
-    if "the whole log" in verdict(health) and all(not truth.behind or any(truth.behind.values()) for truth in truths):
+    if "the whole log" in health.verdict and all(not truth.behind or any(truth.behind.values()) for truth in truths):
         yield f"whole log: the disks lack {truths[-1].behind}"
 
 

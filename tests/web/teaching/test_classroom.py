@@ -90,9 +90,8 @@ def test_only_the_teacher_can_present_and_phones_see_the_answer_only_after_votin
         assert site.ask("/cards", right="chat").status == 403
         assert post("/cards", "watch", name="a.md", content="", lang="en").status == 403
         assert set(json.loads(site.ask("/cards", right="watch").body)) == {"en", "pt"}
-        for path, killed in {"/cards": "s3", "/cards?roles=yes": "{coordinator}"}.items():
-            lessons = json.loads(site.ask(path, right="watch").body)["en"]
-            assert any(f"/kill {killed}" in card["action"] for lesson in lessons for card in lesson["cards"])
+        lessons = json.loads(site.ask("/cards", right="watch").body)["en"]
+        assert any("/kill {coordinator}" in card["action"] for lesson in lessons for card in lesson["cards"])
         assert post("/present", "teach", lesson="failover", card=99).status == 400
         post("/present", "teach", lesson="failover", card=1)
         poll = news("chat")["poll"]

@@ -63,7 +63,7 @@ def test_no_card_has_an_overlapping_or_clipped_control(browser, language, names)
     with taught_cluster() as (cluster, _address), windows(browser) as window:
         prof = window(cluster.address, PROJECTOR, locale=language, reduced_motion="reduce")
         prof.page.wait_for_selector(".health.ok")
-        assert prof.page.evaluate("coreto.app.chat.enter('prof')") == {}
+        assert prof.page.evaluate("coreto.talk.enter('prof')") == {}
         prof.page.keyboard.press("f")
         details = prof.page.locator(".lesson-details")
         for name in names:

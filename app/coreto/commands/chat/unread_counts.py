@@ -85,16 +85,14 @@ class UnreadCounts:
             if state.read is None:
                 state.read = state.last_index
 
-    def mark_read(self, conversation: str) -> int:
-        """Mark every message in the conversation `conversation` as read; return how many were unread."""
+    def mark_read(self, conversation: str) -> None:
+        """Mark every message in a conversation as read."""
         with self._lock:
             state = self._states.setdefault(conversation, ReadState())
-            count = state.unread
             state.unread = 0
             state.mentions = 0
             state.is_lower_bound = False
             state.read = max(state.last_index, state.counted_up_to)
-            return count
 
     def forget(self, conversation: str) -> None:
         """Remove a conversation that the user has left."""

@@ -66,9 +66,9 @@ class Health(msgspec.Struct, frozen=True):
     """The voters."""
     problems: tuple[str, ...]
     """Sentences, the worst first."""
-    learners: tuple[ServerHealth, ...] = ()
+    learners: tuple[ServerHealth, ...]
     """No write waits for a learner, so one that has stopped is no problem."""
-    verdict: str = ""
+    verdict: str
     """Whether the chat works, and why; then what else is wrong, unless the table of servers shows it."""
 
 
@@ -234,16 +234,7 @@ def health_table(health: Health) -> Rows:
         (server.name, _(ROLE_LABELS[server.part]), _(STATE_LABELS[server.state]), server.behind)
         for server in (*health.servers, *health.learners)
     )
-    return with_display_labels(Rows(verdict(health), columns, rows))
-
-
-def verdict(health: Health) -> str:
-    """Return `health.verdict`. For a `Health` without one, make a text from its problems, or else from its logs."""
-    return (
-        health.verdict
-        or " ".join(_as_sentence(problem, ()) for problem in health.problems)
-        or _describe_logs(health.servers)
-    )
+    return with_display_labels(Rows(health.verdict, columns, rows))
 
 
 def _describe_logs(servers: Sequence[ServerHealth]) -> str:

@@ -77,14 +77,12 @@ class Notices:
             kept_texts = {notice.text for notice in self._history}
             self._unshown = deque((text for text in self._unshown if text in kept_texts), KEPT_MAX)
 
-    def _announce(self, text: str, *, is_personal: bool = False) -> None:
-        self._keep(text, is_personal=is_personal)
-        with self._lock:
-            self._unshown.append(text)
-
-    def _keep(self, text: str, *, is_personal: bool = False) -> None:
+    def _announce(self, text: str, *, is_personal: bool = False, is_shown: bool = True) -> None:
+        """Keep a notice for /log and, if `is_shown` is true, queue it for the screen."""
         with self._lock:
             self._history.append(ClusterNotice(time.time(), text, is_personal))
+            if is_shown:
+                self._unshown.append(text)
 
     def latest(self, count: int) -> list[ClusterNotice]:
         """Return the last `count` notices, oldest first."""
@@ -109,7 +107,7 @@ class Notices:
         """
         self._compare_problem(old_view, new_view, is_reported=is_reported)
         if _is_other_cluster(old_view, new_view):
-            self._record(
+            self._announce(
                 _(
                     "You are now connected to a different cluster, where your name and channels may not exist: log in "
                     "again with /login."
@@ -141,7 +139,7 @@ class Notices:
             self._announce(_(template, coordinator=new_view.coordinator, epoch=epoch))
         self._compare_fitness(new_view)
         for text in _voter_notices(baseline, new_view, self._known_voters):
-            self._record(text, is_shown=not is_reported)
+            self._announce(text, is_shown=not is_reported)
         # Two coordinators in a row with the same epoch number look like a fault, so explain it.
         has_new_coordinator = former_coordinator and new_view.coordinator not in ("", former_coordinator)
         if has_new_coordinator and new_view.epoch == former_epoch and not _is_other_cluster(old_view, new_view):
@@ -209,15 +207,9 @@ class Notices:
             if new_view.problem
             else _("The problem has been resolved.")
         )
-        self._record(text, is_shown=is_shown)
+        self._announce(text, is_shown=is_shown)
         self._problem = new_view.problem
         self._was_problem_shown = is_shown
-
-    def _record(self, text: str, *, is_shown: bool) -> None:
-        if is_shown:
-            self._announce(text)
-        else:
-            self._keep(text)
 
 
 def _is_other_cluster(old_view: ClusterView, new_view: ClusterView) -> bool:

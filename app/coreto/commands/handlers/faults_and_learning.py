@@ -33,7 +33,7 @@ from coreto.texts.quantities import UnreadableError
 RequestT = TypeVar("RequestT", bound=ControlRequest)
 FIRST_STEPS = ("first-steps", "tour")
 """The arguments of /learn that show the table of /tour. `tour` is the step's name in `coreto learn`."""
-ALL = ("all", "todos")
+ALL_ROLES = ("all", "todos")
 _REQUEST_PARSERS: dict[str, Callable[..., ControlRequest]] = {}
 """For each command that is a fault: the function from its arguments to its request."""
 
@@ -152,10 +152,10 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
         return fault.read(role, amount or options)
 
     def inject(session: ChatSession, role: str, amount: str = "", options: str = "") -> Done:
-        if options == BLANK_FLAG and (role in ALL or "," in role):
+        if options == BLANK_FLAG and (role in ALL_ROLES or "," in role):
             raise UsageError(_("Wipe one disk at a time: the cluster cannot continue without a majority of its disks."))
         # A role that is really named `all` takes precedence. `names` joins several roles with commas.
-        is_all = role in ALL and role not in session.known_names.roles
+        is_all = role in ALL_ROLES and role not in session.known_names.roles
         names = _resolve_all(session, fault) if is_all else role
         if options == BLANK_FLAG and fault is Restart:
             return _blank_disk(session, names)
@@ -164,7 +164,7 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
         if fault in (Restart, Resume):
             session.resume_counts.update(names.split(","))
         earlier_counts = session.resume_counts.copy()
-        _send_request(session, lambda: request)
+        _send_request(session, request)
         if fault is Pause and all(session.resume_counts[name] > earlier_counts[name] for name in names.split(",")):
             # While this /pause waited for its confirmation, a later /resume or /restart of all these roles overtook it
             # (see `execution_lanes`). The usual reply, that they are paused, would be wrong by now.
@@ -218,20 +218,18 @@ def _wipe(session: ChatSession, name: str, *, is_needed: bool) -> Done:
 
 
 def _register_link_fault(fault: type[AnyLinkFault]) -> None:
+    def read(roles: str) -> Inject:
+        return Inject(fault.read(roles))
+
     def inject(session: ChatSession, roles: str) -> Rows:
-        _send_request(session, lambda: Inject(fault.read(roles)))
+        _send_request(session, _parse_request(lambda: read(roles)))
         return _faults(session)
 
-    _register_fault(
-        fault,
-        inject,
-        lambda roles: Inject(fault.read(roles)),
-        Argument("roles", "roles", fault.argument_label, rest=True),
-    )
+    _register_fault(fault, inject, read, Argument("roles", "roles", fault.argument_label, rest=True))
 
 
 def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
-    _send_request(session, lambda: Heal.read(roles))
+    _send_request(session, _parse_request(lambda: Heal.read(roles)))
     if roles:
         return _faults(session)
     role_states = session.need_control().in_force().roles
@@ -272,14 +270,12 @@ def _parse_request(parse: Callable[[], RequestT]) -> RequestT:
         raise UsageError(str(error)) from None
 
 
-def _send_request(session: ChatSession, parse: Callable[[], RequestT]) -> RequestT:
-    request = _parse_request(parse)
+def _send_request(session: ChatSession, request: ControlRequest) -> None:
     session.need_control().ask(request)
     # The reply to a role fault already says what has changed, so no notice repeats it. The reply to a link fault names
     # only links, so the user still needs the notice of which server is cut off.
     is_about_links = isinstance(request, Inject | Heal)
     session.refresh_faults(is_reported=not is_about_links)
-    return request
 
 
 for _fault in ROLE_FAULTS:

@@ -124,10 +124,9 @@ class Inbox:
         self._polls_until = float("-inf")
         """Up to this time the proxy is not relied on. Infinity while it is down."""
 
-    def follow(self, name: str, *, direct: bool, now: float, after: int = LATEST, created: int = 0) -> None:
-        """Subscribe to a topic. Deliver the messages after message `after`; by default, only new messages.
-        `created`: the id of the channel, if it is known."""
-        topic = Topic(name, direct, after, created, last_activity_at=now)
+    def follow(self, name: str, *, direct: bool, now: float, after: int = LATEST) -> None:
+        """Subscribe to a topic. Deliver the messages after message `after`; by default, only new messages."""
+        topic = Topic(name, direct, after, last_activity_at=now)
         self._topics[name] = topic
         self._fetch(topic, now)
 

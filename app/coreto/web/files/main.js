@@ -5,7 +5,7 @@ import { applyTheme } from "./base/preferences.js";
 import { keptInTab } from "./base/tab-storage.js";
 import { html, render } from "./base/view.js";
 import "./cards/register.js";
-import "./chat/register.js";
+import { talk } from "./chat/register.js";
 import { app, change, page } from "./frame/app.js";
 import { followBrowserHistory, recordView } from "./frame/browser-history.js";
 import { toggleLarge } from "./frame/header.js";
@@ -69,7 +69,7 @@ else {
   app.link = new Link(takeKey(), onLine, (contact) => change({ contact }));
   app.link.open();
 }
-Object.assign(globalThis, { coreto: { app, page } }); // for the browser's console, and for tests
+Object.assign(globalThis, { coreto: { app, page, talk } }); // for the browser's console, and for tests
 if (keptInTab("large")) toggleLarge();
 followBrowserHistory();
 drawNow();

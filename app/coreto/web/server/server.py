@@ -403,10 +403,8 @@ class PageServer:
             yield json_line({"again": True})
 
     def _audience(self) -> dict[str, Any]:
-        """Return the numbers of phones, watching screens and bots, and the invitation, for the teacher's page."""
-        streams = self.streams
-        addresses = self.invitation.state()
-        return {"phones": streams["chat"], "screens": streams["watch"], "bots": self.bots, **addresses}
+        """Return the numbers of phones and bots, and the invitation, for the teacher's page."""
+        return {"phones": self.streams["chat"], "bots": self.bots, **self.invitation.state()}
 
 
 def seconds_to_next_frame(cost: float) -> float:

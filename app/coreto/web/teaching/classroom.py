@@ -275,17 +275,12 @@ class Classroom(ServerPart):
         return presentation.lesson_without_answers if presentation else None
 
     async def _list_lessons(self, call: RouteCall) -> Answer:
-        """Return the lessons in each language. Only the teacher gets her own lessons, and their mistakes.
-
-        The built-in cards name s1, s2 and s3. If the query has `roles`, they keep their placeholders instead.
-        """
+        """Return the lessons in each language. Only the teacher gets her own lessons, and their mistakes."""
         lang = call.names.get("lang", "")
         built_in = await asyncio.to_thread(_built_in_plans)
         answer: dict[str, Any] = {
             lang: [plan.lesson for plan in plan_by_name.values()] for lang, plan_by_name in built_in.items()
         }
-        if "roles" not in call.names:
-            answer = {lang: [_with_usual_names(lesson, lang) for lesson in lessons] for lang, lessons in answer.items()}
         if not call.is_local:
             answer = {lang: list(map(_without_answers, lessons)) for lang, lessons in answer.items()}
         if call.access_level != "teach":
@@ -504,15 +499,3 @@ def _without_answer(card: Card) -> Card:
 def _without_answers(lesson: Lesson) -> Lesson:
     sheet = tuple((question, "") for question, _answer in lesson.sheet)
     return replace(lesson, cards=tuple(map(_without_answer, lesson.cards)), sheet=sheet, challenge=None)
-
-
-def _with_usual_names(lesson: Lesson, lang: str) -> Lesson:
-    from coreto.web.teaching.lesson_fit import card_with_names
-
-    # `{down}` needs names too, because a card restarts the servers that earlier ones killed.
-    servers_by_role = {**DEFAULT_SERVERS_BY_ROLE, "down": DEFAULT_SERVERS_BY_ROLE["critical"]}
-    with speaking(lang):
-        cards = tuple(card_with_names(card, servers_by_role) for card in lesson.cards)
-        return replace(
-            lesson, cards=cards, challenge=lesson.challenge and card_with_names(lesson.challenge, servers_by_role)
-        )

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from coreto.commands.cluster.server_names import COORDINATOR_WORDS
 from coreto.commands.errors import ChatError
 from coreto.commands.handlers import command_named
-from coreto.commands.handlers.faults_and_learning import ALL, request_of
+from coreto.commands.handlers.faults_and_learning import ALL_ROLES, request_of
 from coreto.commands.interpreter.parse import is_command, parse
 from coreto.faults.links import Heal, Inject
 from coreto.faults.roles import RoleFault
@@ -138,7 +138,7 @@ def _programs_named_in(line: str) -> set[str]:
         case Heal(links):
             return {endpoint for link in links for endpoint in link} - {"clients", *COORDINATOR_WORDS}
         case RoleFault() as fault:
-            return set() if fault.name in ALL else {part.name for part in fault.parts()} - set(COORDINATOR_WORDS)
+            return set() if fault.name in ALL_ROLES else {part.name for part in fault.parts()} - set(COORDINATOR_WORDS)
         case _:
             servers = [argument.name for argument in parsed.command.arguments if argument.kind == "server"]
             return {parsed.arguments[name] for name in servers if name in parsed.arguments}

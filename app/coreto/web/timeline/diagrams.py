@@ -28,19 +28,17 @@ AFTER_EVENTS = 5_000
 """In a large journal it ends earlier, after about this many events: fifty times what a diagram shows."""
 
 
-def draw(events: Sequence[Event], kind: DrawingKind, since: float, until: float, lang: str, last: int = 0) -> str:
-    """Draw the events between two times (Unix seconds), and return an SVG document with its texts in `lang`. With
-    `last`, a diagram has only that many of the latest events."""
+def draw(events: Sequence[Event], kind: DrawingKind, since: float, until: float, lang: str) -> str:
+    """Draw the events between two times (Unix seconds), and return an SVG document with its texts in `lang`."""
     # Import the code that draws only when it is needed.
     from coreto.views.picture.draw import draw_svg, plot_svg
     from coreto.views.picture.event_selection import DiagramFilter
     from coreto.views.picture.windows import Window
 
-    window = Window(since, until, last=last)
     with speaking(lang):
         if kind == "plots":
             return plot_svg(between(events, since, until))
-        return draw_svg(events, DiagramFilter(window=window))
+        return draw_svg(events, DiagramFilter(window=Window(since, until)))
 
 
 def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[DrawingKind, list[dict[str, object]]]:

@@ -47,6 +47,7 @@ STANDING_MAX = 1_000
 """Maximum state events in `standing`."""
 
 _CLOCK_TAGS = (ev.ClockRound.__struct_config__.tag, ev.ClockCorrected.__struct_config__.tag)
+_time_of = attrgetter("time")
 _encoder = msgspec.json.Encoder()
 
 
@@ -237,10 +238,6 @@ class Feed:
             self._standing[key] = described_event
         if len(self._standing) > STANDING_MAX:
             del self._standing[next(iter(self._standing))]
-
-
-def _time_of(event: Event) -> float:
-    return event.time
 
 
 def _compress_block(frames: Sequence[EncodedFrame]) -> CompressedBlock:

@@ -18,8 +18,6 @@ from coreto.journal.event import Event
 from coreto.texts import LANGUAGES, speaking
 from coreto.web.timeline.described_events import DescribedEvent, with_description
 
-Fate = Literal["stored", "waiting", "refused", "unsent", "unknown"]
-"""What would happen to a message that is written now: a coarser form of `Writes`."""
 Membership = Literal["voter", "learner", "external", ""]
 
 OUTDATING_EVENTS = (
@@ -32,15 +30,6 @@ OUTDATING_EVENTS = (
     ev.ServerLost,
 )
 """After one of these, an earlier check is old. `files/model/state.js` has the same list."""
-_FATES: dict[Writes, Fate] = {
-    "stored": "stored",
-    "slow": "unknown",
-    "unsent": "unsent",
-    "misrouted": "unsent",
-    "waiting": "waiting",
-    "refused": "refused",
-    "unknown": "unknown",
-}
 
 
 class MeasuredRole(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -69,7 +58,6 @@ class Measurement(msgspec.Struct, frozen=True):
 
     time: float
     """When the check began, in Unix seconds."""
-    fate: Fate
     voters: dict[str, VoterState]
     reachable: int | None
     """How many voters count for a majority, or None if that is unknown."""
@@ -88,7 +76,6 @@ class Measurement(msgspec.Struct, frozen=True):
     spare_count: int | None = None
     is_margin_exact: bool = False
     is_refusing: bool = False
-    has_lost_data: bool = False
     slow_disks: tuple[str, ...] = ()
     roles: dict[str, MeasuredRole] = {}
     faults: tuple[DescribedEvent, ...] | None = None
@@ -103,7 +90,6 @@ def measurement_of(state: ClusterState, time: float, faults: FaultsInForce | Non
     verdicts = {language: _verdict_in(language, state, faults) for language in LANGUAGES}
     return Measurement(
         time,
-        _FATES[state.writes],
         {name: voter.state for name, voter in state.voters.items()},
         state.contact_count,
         state.cut_from_proxy,
@@ -119,7 +105,6 @@ def measurement_of(state: ClusterState, time: float, faults: FaultsInForce | Non
         spare_count=state.spare_count,
         is_margin_exact=state.is_margin_exact,
         is_refusing=state.is_refusing,
-        has_lost_data=state.service == "lost_data",
         slow_disks=state.slow_disks,
         roles={name: _measured_role(state, name, faults) for name in _names_in(state)},
         faults=None if faults is None else tuple(map(with_description, _active_faults(faults))),

@@ -30,7 +30,7 @@ let lastAnsweredNumber = 0;
 /** Ask Coreto, until it has answered: a teacher's file may have changed. */
 export async function loadLessons() {
   const requestNumber = (lastRequestNumber += 1);
-  const text = await app.link.get("cards", { lang: language(), roles: "yes" }).catch(() => "");
+  const text = await app.link.get("cards", { lang: language() }).catch(() => "");
   if (requestNumber < lastAnsweredNumber) return;
   if (text) {
     lastAnsweredNumber = requestNumber;

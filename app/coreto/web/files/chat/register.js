@@ -5,7 +5,7 @@ import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { html, useLayoutEffect } from "../base/view.js";
 import { app, forgetMessages, page, rememberMessage } from "../frame/app.js";
 import { addKey, addListener, addPanel, addTab } from "../frame/registry.js";
-import { chatTexts, sentenceOf } from "../texts/chat.js";
+import { chatTexts } from "../texts/chat.js";
 import { lessonTexts } from "../texts/lessons.js";
 import { ring } from "./actions.js";
 import { Announcer, Chat } from "./chat.js";
@@ -14,7 +14,7 @@ import { RoomChoices } from "./room.js";
 import { NameRequests } from "./name-requests.js";
 import { BeforeInvitation } from "./names.js";
 import { isDirect } from "./stretch.js";
-import { HOME, Talk } from "./talk.js";
+import { Talk } from "./talk.js";
 
 export const talk = new Talk((path, data) => app.link.post(path, data), () => app.draw());
 talk.onCalled = () => ring(talk);
@@ -66,15 +66,6 @@ addListener((line) => {
 });
 
 globalThis.document?.addEventListener("visibilitychange", () => document.hidden && talk.storeRead());
-
-app.chat = {
-  user: () => talk.user,
-  enter: (name) => talk.enter(name),
-  async publish(text) {
-    const answer = await talk.write(HOME, text);
-    return answer.error ? { error: sentenceOf(answer) } : answer;
-  },
-};
 
 /** The invitation on a lesson's card, which has no room for the question once phones can join. */
 export const CardInvitation = () => (page.here.phone ? html`<${Invitation} />` : html`<${BeforeInvitation} talk=${talk}><${Invitation} /><//>`);

@@ -5,13 +5,6 @@ import { NOTHING } from "../model/state.js";
 import { language } from "../texts/catalogue.js";
 
 /**
- * @typedef {object} Chat What the frame needs of the chat.
- * @property {() => string} user
- * @property {(name: string) => Promise<{ error?: string }>} enter
- * @property {(text: string) => Promise<{ error?: string, index?: number }>} publish
- */
-
-/**
  * @typedef {object} Recording What Coreto says about a finished journal (web/timeline/chapters.py).
  * @property {string} title
  * @property {{ time: number, words: import("../model/types.js").Words, tab: string }[]} chapters
@@ -42,7 +35,7 @@ export const page = {
   isTabFromCard: false,
   networkView: "stage",
   notice: "",
-  /** For the teacher: who else is here. @type {{ phones?: number, screens?: number, bots?: number, phone?: string, terminal?: string }} */
+  /** For the teacher: who else is here. @type {{ phones?: number, bots?: number, phone?: string, terminal?: string }} */
   here: {},
   /** What a click has unfolded. @type {"" | "tabs" | "verdict" | "faults"} */
   unfolded: "",
@@ -76,8 +69,6 @@ export const app = {
   /** The player that is shown: the cluster's, or a protocol script's. */
   player: new Player(),
   link: /** @type {import("../base/link.js").Link} */ (/** @type {unknown} */ (null)),
-  /** @type {Chat | null} */
-  chat: null,
   draw() {},
 };
 

@@ -129,7 +129,6 @@
  * @property {number | null} spare_count
  * @property {boolean} is_margin_exact
  * @property {boolean} is_refusing
- * @property {boolean} has_lost_data
  * @property {string[]} slow_disks
  * @property {Record<string, MeasuredRole>} roles
  * @property {Told[] | null} faults

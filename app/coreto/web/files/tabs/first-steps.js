@@ -3,6 +3,8 @@
 import { unbroken } from "../base/unbroken.js";
 import { html } from "../base/view.js";
 import { listing } from "../cards/listing.js";
+import { talk } from "../chat/register.js";
+import { HOME } from "../chat/talk.js";
 import { app, change, page, runCommand, showTab } from "../frame/app.js";
 import { breakByKey, canBreak, isTeacher } from "../frame/breaking.js";
 import { NextButton, nextStep } from "../frame/walk.js";
@@ -10,6 +12,7 @@ import { majorityOf, votersOf } from "../model/cluster.js";
 import { health } from "../model/health.js";
 import { isReported } from "../model/log.js";
 import { hasSeveralMachines } from "../model/machines.js";
+import { sentenceOf } from "../texts/chat.js";
 import { logTexts } from "../texts/log.js";
 
 const SLOW_DISK = "1200ms";
@@ -17,8 +20,6 @@ const REPORT_MS = 3000; // maximum wait for the frames that show the message
 
 /** How far this visitor has come. */
 const progress = { wrote: "", slowed: "", isSending: false, hasWatched: false, hasSeenHow: false };
-
-const userName = () => app.chat?.user() ?? "";
 
 /** Disks on one machine are equally fast, so one is slowed: otherwise the ✓ may come only when all have the message. @param {string} text */
 async function publish(text) {
@@ -29,7 +30,7 @@ async function publish(text) {
   const slow = (maySlow && voters.find((name) => name !== state.coordinator)) || "";
   const undo = `/slow-disk ${slow} 0`;
   progress.slowed = slow && !(await runCommand(`/slow-disk ${slow} ${SLOW_DISK}`, undo)).error ? slow : "";
-  const answer = await (app.chat?.publish(text) ?? runCommand(`/publish geral ${text}`));
+  const answer = await talk.write(HOME, text);
   if (!progress.slowed) return answer;
   for (
     const last = Date.now() + REPORT_MS;
@@ -49,8 +50,9 @@ async function write(event) {
   if (!text || progress.isSending) return;
   progress.isSending = true;
   app.draw();
-  const entered = userName() ? {} : await (app.chat?.enter(name) ?? runCommand(`/login "${name.replaceAll('"', "")}"`));
-  const { error = "" } = entered.error ? entered : await publish(text);
+  const entered = talk.user ? {} : await talk.enter(name);
+  const written = entered.error ? {} : await publish(text);
+  const error = entered.error ?? (written.error ? sentenceOf(written) : "");
   Object.assign(progress, { wrote: error ? "" : text, isSending: false });
   change({ notice: error });
 }
@@ -58,7 +60,7 @@ async function write(event) {
 function WriteForm() {
   const words = logTexts().overview;
   return html`<form onSubmit=${write}>
-    ${!userName() && html`<input name="name" defaultValue=${listing.user} required maxlength="40" aria-label=${words.name} placeholder=${words.name} autocomplete="off" autocapitalize="none" />`}
+    ${!talk.user && html`<input name="name" defaultValue=${listing.user} required maxlength="40" aria-label=${words.name} placeholder=${words.name} autocomplete="off" autocapitalize="none" />`}
     <input name="text" required maxlength="200" aria-label=${words.text} placeholder=${words.text} autocomplete="off" />
     <button class="primary" disabled=${progress.isSending}>${words.send}</button>
   </form>`;
