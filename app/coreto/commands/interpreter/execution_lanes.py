@@ -51,13 +51,13 @@ Outcome = TypeVar("Outcome")
 
 
 class PendingLine:
-    """An unfinished line in a queue. It counts as stuck from the monotonic time `until`, which is infinite until the
-    line begins. A line in `here` becomes stuck only if it is a fault that the supervisor has accepted, but a role has
+    """An unfinished line in a queue. The monotonic time `stuck_from` is infinite until the line
+    begins. A line in `here` becomes stuck only if it is a fault that the supervisor has accepted, but a role has
     not yet confirmed."""
 
     future: Future[Any]
 
-    def __init__(self, until: float = math.inf, position: int = 0, lane: Lane = "here") -> None:
+    def __init__(self, position: int, lane: Lane) -> None:
         self.position = position
         self.lane = lane
         self.is_urgent = False
@@ -69,7 +69,7 @@ class PendingLine:
         self.token = new_cancel_token()
         """`Lanes.cancel` cancels this, which also ends the waits of a line that is running."""
         self.submitted_at = time.monotonic()
-        self.until = until
+        self.stuck_from = math.inf
 
     def may_overtake(self, stuck_line: PendingLine) -> bool:
         """Whether this line may begin while that earlier one is stuck; the rules are at the top of this file."""
@@ -127,7 +127,7 @@ class Lanes:
         if line is not None and line.lane == "here":
             with self._changed:
                 line.is_handed_over = True
-                line.until = time.monotonic()
+                line.stuck_from = time.monotonic()
                 self._changed.notify_all()
 
     def wait_for_pending(self) -> None:
@@ -221,14 +221,14 @@ class Lanes:
         stuck.
         """
         if line.has_begun or line.lane == "leave":
-            return line.until
+            return line.stuck_from
         blocking_lines = [earlier for earlier in self._lines_before(line) if not line.may_overtake(earlier)]
-        return min((earlier.until for earlier in blocking_lines), default=math.inf)
+        return min((earlier.stuck_from for earlier in blocking_lines), default=math.inf)
 
     def _seconds_until_turn(self, line: PendingLine) -> float:
         """Return the seconds until a line may begin: until all earlier lines are stuck. Return infinity if it may not
         overtake one of them. The answer changes when an earlier line begins or finishes."""
-        times = [earlier.until if line.may_overtake(earlier) else math.inf for earlier in self._lines_before(line)]
+        times = [earlier.stuck_from if line.may_overtake(earlier) else math.inf for earlier in self._lines_before(line)]
         return max(times, default=-math.inf) - time.monotonic()
 
     def _run_in_order(self, line: PendingLine, run: Callable[[], Outcome], *, is_reported: bool) -> Outcome:
@@ -248,7 +248,7 @@ class Lanes:
             is_overtaking = bool(self._lines_before(line))
             line.has_begun = True
             if line.lane in ("chat", "cluster"):  # the others need no server
-                line.until = time.monotonic() + self._max_wait
+                line.stuck_from = time.monotonic() + self._max_wait
             self._changed.notify_all()
         if is_overtaking and is_reported:
             self._on_overtake()

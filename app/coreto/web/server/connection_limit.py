@@ -69,8 +69,8 @@ class ConnectionLimiter:
 
     def admit(self, transport: asyncio.Transport) -> asyncio.Protocol | None:
         """Return the handler for a new connection, or close the connection if it exceeds the limits."""
-        rivals = self._rivals_of(transport)
-        if rivals and not self._close_one_idle(rivals):
+        competing_connections = self._connections_at_limit(transport)
+        if competing_connections and not self._close_one_idle(competing_connections):
             transport.write(SERVICE_UNAVAILABLE)
             transport.close()
             return None
@@ -80,7 +80,7 @@ class ConnectionLimiter:
         self._abort_if_unused(handler, transport, HEAD_STEPS)
         return handler
 
-    def _rivals_of(self, transport: asyncio.Transport) -> dict[asyncio.BaseProtocol, asyncio.Transport]:
+    def _connections_at_limit(self, transport: asyncio.Transport) -> dict[asyncio.BaseProtocol, asyncio.Transport]:
         """Return the connections that fill a limit which applies to a new one, or nothing if there is room."""
         connections: dict[asyncio.BaseProtocol, asyncio.Transport] = {
             handler: handler.transport

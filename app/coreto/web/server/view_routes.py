@@ -10,7 +10,6 @@ import gzip
 import math
 from collections.abc import Iterator
 from pathlib import Path
-from types import ModuleType
 
 import msgspec
 
@@ -92,17 +91,19 @@ class ViewRoutes(ServerPart):
 
     async def _guide(self, call: RouteCall) -> Answer:
         """Return the lists of scenarios, chapters, exercises, protocol scripts (`lessons`) and puzzles."""
+        from coreto.web.teaching import guide_text  # here, so that the web interface opens faster
+
         try:
             request = msgspec.convert({"lang": call.names.get("lang")}, ScriptRequest)
         except msgspec.ValidationError:
             raise StatusError(400) from None
         scenario_list = await asyncio.to_thread(scenarios.list_scenarios, request.lang) if self._is_live else []
         scripts_and_puzzles = msgspec.json.decode(await asyncio.to_thread(self._scripts.ask, request))
-        chapters = await asyncio.to_thread(_guide_text_module().list_chapters, request.lang)
+        chapters = await asyncio.to_thread(guide_text.list_chapters, request.lang)
         return {
             "scenarios": scenario_list,
             "chapters": chapters,
-            "exercises": _guide_text_module().exercises(request.lang),
+            "exercises": guide_text.exercises(request.lang),
             **scripts_and_puzzles,
         }
 
@@ -142,10 +143,3 @@ async def _manual(call: RouteCall) -> Answer:
         return manual_content(call.names["path"], is_local=call.is_local, lang=lang, is_raw="raw" in call.names)
 
     return await asyncio.to_thread(read)
-
-
-def _guide_text_module() -> ModuleType:
-    """Import the code for the guide only when it is needed, so that the web interface opens faster."""
-    from coreto.web.teaching import guide_text
-
-    return guide_text
