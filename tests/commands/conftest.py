@@ -38,7 +38,7 @@ class Message:
     topic: str
     user: str
     message: str
-    seq: int | None = None
+    seq: int = 0
     direct: bool = False
     confirmed: bool = True
     time: float = NOON
@@ -84,7 +84,6 @@ class FakeChat:
     hearing: dict[str, bool] = field(default_factory=dict)
     checks: int = 0
     is_class_closed: bool = False
-    lamport: int = 7
     closed: bool = False
     count: int = 0
     marks: dict[str, dict[str, Mark]] = field(default_factory=dict)

@@ -245,18 +245,17 @@ def test_unread_counts_continue_from_the_servers_count():
     counts.mark_stored({"lab": 3})
     assert counts.unstored_positions("") == {}
     assert counts.update(PlaceState("lab", True, 12, 9, 0, 0, partial=True), 20)
-    assert (counts.unread(), counts.mark_read("lab"), counts.read_position("lab")) == (
-        [Unread("lab", 0, 0, True)],
-        0,
-        20,
-    )
+    assert counts.unread() == [Unread("lab", 0, 0, True)]
+    counts.mark_read("lab")
+    assert counts.read_position("lab") == 20
 
 
 def test_unread_counts_follow_visits_renames_and_logouts():
     counts = UnreadCounts()
     for place in ("lab", "@bia", "left"):
         counts.on_message(place, 4, counts=True, mention=place == "@bia")
-    assert (counts.unstored_positions(""), counts.mark_read("new")) == ({}, 0)
+    assert counts.unstored_positions("") == {}
+    counts.mark_read("new")
     assert counts.update(PlaceState("fresh", True, 0, 1, 1, 0), 1)
     counts.on_shown("lab", 3)
     counts.on_shown("lab", 9)

@@ -183,7 +183,7 @@ def test_unconfirmed_messages_are_always_shown(run, session, chat, message):
     chat.publish("bia", "geral", "oi")
     run("/join geral")
     chat.deliver(message("geral", "bia", "forged?", 1, confirmed=False))
-    chat.deliver(message("geral", "bia", "no number", None, confirmed=False))
+    chat.deliver(message("geral", "bia", "no number", 0, confirmed=False))
     assert [spoken.confirmed for spoken in session.take_received()] == [False, False]
 
 
@@ -603,7 +603,7 @@ def test_who_command_lists_recently_active_users(run, session, chat, message, mo
     chat.deliver(message("geral", "bia", "oi", 1, time=now - 60))
     chat.deliver(message("geral", "caio", "oi", 2, time=now - 7200))
     chat.deliver(message("geral", "dora", "from the future", 3, time=now + 7200))
-    chat.deliver(message("geral", "eva", "forged", None, confirmed=False))
+    chat.deliver(message("geral", "eva", "forged", 0, confirmed=False))
     arrived(session)
     assert [line.split()[0] for line in run("/who").splitlines()[2:]] == ["dora", "bia"]
 

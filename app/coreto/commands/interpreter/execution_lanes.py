@@ -51,9 +51,8 @@ Outcome = TypeVar("Outcome")
 
 
 class PendingLine:
-    """An unfinished line in a queue. The monotonic time `stuck_from` is infinite until the line
-    begins. A line in `here` becomes stuck only if it is a fault that the supervisor has accepted, but a role has
-    not yet confirmed."""
+    """An unfinished line in a queue. The monotonic time `stuck_from` is infinite until the line begins. A line in
+    `here` becomes stuck only if it is a fault that the supervisor has accepted, but a role has not yet confirmed."""
 
     future: Future[Any]
 
