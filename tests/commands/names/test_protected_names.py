@@ -148,6 +148,22 @@ def test_login_to_a_reachable_cluster_protects_a_student_and_asks_the_teacher(re
     assert prof.session.chat.protected_names() == ["bia", "prof"]
 
 
+def test_replaced_first_machine_neither_takes_the_teachers_name_nor_advises_her_commands(
+    reachable, terminal, cluster, monkeypatch
+):
+    old = terminal("prof")
+    old.sees(QUESTION)
+    info = old.session.control.info() | {"successor": {"broker": "tcp://10.0.0.9:5555"}}
+    monkeypatch.setattr(old.session.control, "info", lambda: info)
+    answer(old, "bom dia", "Your name is not protected")
+    old.sees("✓ <prof> bom dia")
+    with connect(cluster, "10.0.0.9") as successor:
+        assert successor.protected_names() == []
+        successor.protect("prof")
+    with pytest.raises(RefusedError, match="log in with the code"):
+        protection.protect(old.session)
+
+
 def test_student_is_not_locked_out_if_the_reply_to_the_protection_is_lost(reachable, terminal, monkeypatch):
     def lose_reply(chat, user, code):
         monkeypatch.setattr(NetworkChat, "protect", protect)

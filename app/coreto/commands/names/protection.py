@@ -253,8 +253,14 @@ def _is_reachable(session: ChatSession) -> bool:
     return any(map(is_network_address, (session.chat.address, *servers.values())))
 
 
+def _is_replaced(session: ChatSession) -> bool:
+    """Whether this prompt was the teacher's, until another machine took over the lab."""
+    return session.control is not None and bool(session.control.info().get("successor"))
+
+
 def offer_protection(session: ChatSession, postponed: str = "") -> bool:
-    """Ask a person once whether to protect their name; return whether the question is asked now. Only a no declines.
+    """Ask a person once whether to protect their name; return whether the question is asked now. Only a no declines,
+    except on a replaced machine.
 
     `postponed`: a command to execute after the answer.
     """
@@ -283,7 +289,12 @@ def _answer_offer(session: ChatSession, postponed: str, line: str) -> Done | Non
         return result
     # The user has overlooked the question. The line must run even if the servers fail: it may be a /heal.
     try:
-        session.notices.add(protect(session).text)
+        # A replaced first machine is logged in under the name that the teacher uses on its successor. Protecting that
+        # name here would lock the teacher out there, so it takes an explicit yes.
+        if not _is_replaced(session):
+            session.notices.add(protect(session).text)
+        elif not session.chat.is_protected(session.user):
+            session.notices.add(_unprotected_notice())
     except GivenUpError:
         raise
     except ClientError:
@@ -302,7 +313,7 @@ def protect(session: ChatSession) -> Done:
     try:
         code = chat.protect(user)
     except RefusedError as refusal:
-        if refusal.rule != "name_protected" or not session.is_teacher:
+        if refusal.rule != "name_protected" or not session.is_teacher or _is_replaced(session):
             raise
         return Done(_("{user} was protected in another window. For a new code, type /class code {user}.", user=user))
     _save_code(session, user, code)
