@@ -35,7 +35,7 @@ def test_no_message_is_lost_when_a_replaced_first_machine_comes_back(lab):
     taking = ("--take-over", lab.third.address)
     for wrong in (codes[1], make_key().code):
         refused = lab.student.run("up", *taking, *codes[:3], wrong)
-        assert (refused.returncode, "No server accepts the code" in refused.stderr) == (1, True)
+        assert (refused.returncode, "No server accepts this teacher's code" in refused.stderr) == (1, True)
     lab.start_teacher(*taking, *codes, on=lab.second).shows("You are in geral")
     lab.third.running[0].shows(f"The first machine is now at {lab.second.address}")
     lab.write_by_phone("caio", chat, late)
@@ -49,7 +49,9 @@ def test_no_message_is_lost_when_a_replaced_first_machine_comes_back(lab):
     old = lab.first.open("up", "--plain", "--user", "prof")
     old.shows(f"{lab.second.address} has replaced this machine")
     lab.student.comes_to("status", "--host", lab.first.address)
-    old.shows("You are in geral")
+    old.shows("Type the code for prof")  # the teacher has protected the name on the new machine
+    lab.teacher.type("/protect", "Turn off the projector")
+    old.type(lab.teacher.type("yes", r"The code for prof is (\S+) ")[1], "You are in geral")
     lab.write(lab.chat(lab.first, "davi"), lab.teacher, old)
     lab.write(old, lab.teacher)
     old.type("/class close", "Only the teacher")

@@ -47,6 +47,7 @@ class Journey:
             room.start_teacher().shows("You are in geral")
             assert not room.student.ask(f"{room.first.address}:5555", "status"), "loopback is the default"
             room.teacher.type("/invite terminal", f"coreto chat --host {room.first.address}")
+            self.join_code = room.first.does("key").split()[0]
         if self.arrangement in ("learners", "voters"):
             room.add_servers()
         if self.arrangement == "voters":
@@ -57,7 +58,8 @@ class Journey:
 
     def _start_each_role(self):
         room = self.room
-        key = ("--join", json.loads(room.first.does("key", "--json"))["join"])
+        self.join_code = json.loads(room.first.does("key", "--json"))["join"]
+        key = ("--join", self.join_code)
         for role in ("reference", "broker", "proxy"):
             room.first.open(role, "--listen", "0.0.0.0", *key)
         for name, machine in {"lab-01": room.first, **room.servers}.items():
@@ -78,10 +80,13 @@ class Journey:
     def administer(self):
         for line, answer in QUESTIONS.items():
             self.chat.type(line, answer)
-        listed = json.loads(self.room.student.does("admin", "list", "--json", "--host", self.room.first.address))
-        name = listed["servers"][-1]["name"]
-        for words in (f"show {name}", "poll-clock", "election", f"set-clock --server {name} --time now"):
-            self.room.student.comes_to("admin", *words.split(), "--host", self.room.first.address)
+        student, there = self.room.student, ("--host", self.room.first.address)
+        name = json.loads(student.does("admin", "list", "--json", *there))["servers"][-1]["name"]
+        set_clock = f"set-clock --server {name} --time now"
+        for words in (f"show {name}", "poll-clock", "election", f"{set_clock} --join {self.join_code}"):
+            student.comes_to("admin", *words.split(), *there)
+        refused = student.run("admin", *set_clock.split(), *there)
+        assert (refused.returncode, "A clock can be set only with" in refused.stderr) == (1, True), refused
 
     def break_and_heal(self):
         room = self.room

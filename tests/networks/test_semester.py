@@ -92,7 +92,7 @@ def test_thirty_students_recover_their_names_at_once_without_exposing_private_me
 
 def _first_week(semester):
     semester.begin_week()
-    semester.terminal.type("", "Write down its code")
+    semester.terminal.shows("Write down the code for tom")
     semester.others_send("protect")
     for name, phone in semester.phones.items():
         semester.codes[name] = phone.enter(name).page.text_content(".chat-code")
@@ -135,6 +135,8 @@ def _second_week(semester):
     expect(ana.page.get_by_role("alert")).to_contain_text("somebody else may read this")
     ana.picture("semester-warning")
     ana.tap("Discard")
+    expect(ana.page.locator("dialog")).to_contain_text("Its text will be lost")
+    ana.tap("Yes")
     ana.type("é você?")
     ana.tap("Send anyway")
     opens_chat(classmate, "ana")
