@@ -114,8 +114,11 @@ def source(kind: Kind, name: str) -> str:
     return text
 
 
-def expected(name: str) -> dict[str, str]:
+def expected(name: str, *, is_alone: bool = False) -> dict[str, str]:
     """Return the rules that a specimen does not keep, with the result of each."""
+    # S1 exits instead of refusing an unknown channel, so the checker never sees the refusal that S4 needs.
+    if name == "S1" and not is_alone:
+        return {"S1": ALL_RULES["S1"].result, "S4": "no verdict"}
     return {name: ALL_RULES[name].result} if name in ALL_RULES else {}
 
 
@@ -188,7 +191,7 @@ def main() -> int:
         for (kind, name), checks in runs.items():
             reports = [run.result() for run in checks]
             found = Counter(" ".join(f"{rule} {what}" for rule, what in failures(one).items()) for one in reports)
-            right += found[" ".join(f"{rule} {what}" for rule, what in expected(name).items())]
+            right += found[" ".join(f"{rule} {what}" for rule, what in expected(name, is_alone=options.own).items())]
             verdicts = ", ".join(
                 f"{verdict or 'all ok'} ({count} of {options.times})" for verdict, count in found.items()
             )
