@@ -67,6 +67,26 @@ def test_plain_mode_is_remembered_until_it_is_turned_off(session, tmp_path):
     assert not session.plain_file.exists()
 
 
+class Keyboard(io.StringIO):
+    def isatty(self):
+        return True
+
+
+@pytest.mark.parametrize("user", ["", "ana"])
+def test_line_mode_after_plain_asks_for_a_name_only_if_nobody_is_logged_in(chat, monkeypatch, user):
+    def leave_with_plain(session, *_arguments, **_options):
+        if user:
+            execute(session, user)
+
+    monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.setattr("coreto.prompt.run._open_terminal", lambda *_streams: object())
+    monkeypatch.setattr("coreto.prompt.run._run_terminal", leave_with_plain)
+    notices = io.StringIO()
+    streams = {"stdin": Keyboard(), "stdout": Keyboard(), "stderr": notices}
+    run_prompt(chat, **streams, user=None, welcome=[], if_empty="", history_file=None, no_color=False)
+    assert ("Your name?" in notices.getvalue()) is not bool(user)
+
+
 def test_up_command_restarts_a_closed_cluster_with_the_same_data(chat, control, monkeypatch):
     monkeypatch.setattr(control, "is_running", lambda: False)
     chat.failure = control.failure = UnreachableError("Nobody answers.")
