@@ -174,16 +174,15 @@ def test_first_write_that_gets_no_answer_is_repeated_once_a_read_has_found_coret
     assert result.result(SECONDS)["index"] == 1
 
 
-def test_first_write_that_a_students_server_does_not_answer_is_neither_repeated_nor_called_safe_to_repeat(
-    broker, context
-):
+def test_first_write_that_a_students_server_does_not_answer_is_not_repeated(broker, context):
     with Client(INSIDE, context=context, settings=QUICK) as client, ThreadPoolExecutor(1) as executor:
         result = executor.submit(client.publish, "ana", "geral", "oi")
         assert broker.next()[1] == "publish"
         route, service, _ = broker.next()
         assert service == "users"
         broker.answer(route, users=[])
-        with pytest.raises(TimedOutError, match="check before you try again"):
+        # A paused cluster of ours is just as silent, so the error still says how to retry safely there.
+        with pytest.raises(TimedOutError, match=r"Retry with `id=.*Coreto's servers then store the message only once"):
             result.result(SECONDS)
         assert not broker.has_next
 
