@@ -6,6 +6,7 @@ import pytest
 
 from coreto.net.security import make_key
 from tests.networks.room import NAME_QUESTION, SECONDS
+from tests.support.advice import advised
 from tests.support.waiting import wait_until
 
 further_take_over = pytest.mark.nightly("a further take-over; CI has that of test_lab_manual.py")
@@ -131,6 +132,19 @@ def test_server_suggests_a_takeover_only_while_the_first_machine_is_unreachable(
     assert window.shows(r"is unreachable from here.*--take-over ([^`]+)`")[1] == room.second.address
     room.second.readdress(offset=0)
     window.shows(r"(?s)--take-over.*is responding again: do not replace it")
+
+
+@further_take_over
+def test_commands_that_a_server_suggests_replace_a_lost_first_machine(lab):
+    codes = lab.saved_codes()
+    lab.write(lab.teacher)
+    window = lab.second.running[0]
+    lab.first.power_off()
+    window.shows("with the saved codes.*operations`.")
+    chat, take_over, _guide = advised(window.text, "If that machine is gone, the teacher should run")
+    lab.student.open(*chat, "--plain", "--user", "bia").shows(lab.acknowledged[-1])
+    lab.student.open(*take_over, *codes, "--plain", "--user", "prof").shows("You are in geral")
+    lab.check_history(lab.third, lab.student.address)
 
 
 @further_take_over

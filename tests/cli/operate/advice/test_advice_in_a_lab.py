@@ -132,16 +132,14 @@ def test_first_lab_machine_rejoins_the_existing_cluster_after_losing_its_server_
 
 
 @further_lab
-def test_suggested_takeover_command_replaces_a_lost_first_lab_machine(lab, start_lab, up, run_cli, tmp_path):
+def test_server_on_the_first_machine_suggests_a_restart_but_a_takeover_works_too(lab, start_lab, up, run_cli, tmp_path):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
     first.kill()
-    servers["lab2"].wait_said("If that machine is gone")
-    chat, take_over, _guide = advised(servers["lab2"].errors(), "If that machine is gone, the teacher should run")
+    servers["lab2"].wait_said("Coreto isn't responding here: run `coreto`")
+    assert "--take-over" not in servers["lab2"].errors()
     wait_for_messages(lab.address("lab2"))
-    shown = run(*chat, "--base-port", str(lab.base_port), "--user", "bia", commands="/join geral\n/history\n")
-    assert "three" in shown.stdout, shown.stderr
-    take_over += ["--data", tmp_path / "new"]
+    take_over = ["up", "--take-over", ADDRESS, "--data", tmp_path / "new"]
     assert "add --join CODE --teacher CODE" in run_cli(*take_over).stderr
     codes = ("--join", read_key(lab.first).code, "--teacher", read_key(lab.first, TEACHER_KEY_FILE).code)
     new = up(take_over, *codes, base_port=lab.base_port)
