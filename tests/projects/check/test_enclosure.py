@@ -122,6 +122,32 @@ def test_teachers_task_reads_its_data_file_in_the_sandbox_and_the_neighbours_sta
     assert main(["simulate", "class", "--exercise", "task.py", "--seeds", "0", "--level", "1"]) == 0
 
 
+def test_dots_after_a_link_lead_to_the_parent_of_its_target_in_the_sandbox_too(tmp_path, monkeypatch):
+    require_enclosure()
+    monkeypatch.chdir(tmp_path)
+    reading = "assert (open('link/../up.txt').read(), open('up.txt').read()) == ('inner', 'outer')"
+    write_files({"real/sub/empty": "", "real/up.txt": "inner", "up.txt": "outer"})
+    (tmp_path / "link").symlink_to("real/sub")
+    write_files({**TEACHER, "task.py": TEACHER["task.py"] + reading})
+    write_files({f"class/ana/{name}": text for name, text in STUDENT.items()})
+    assert main(["simulate", "class", "--exercise", "task.py", "--seeds", "0", "--level", "1"]) == 0
+
+
+@pytest.mark.parametrize("is_sandboxed", [True, False])
+def test_file_that_a_check_cannot_find_is_blamed_on_the_sandbox_only_there(tmp_path, monkeypatch, capsys, is_sandboxed):
+    require_enclosure()
+    monkeypatch.chdir(tmp_path)
+    write_files({**TEACHER, "task.py": TEACHER["task.py"].replace("    pass", "    open('words.txt').read()")})
+    write_files({f"class/ana/{name}": text for name, text in STUDENT.items()})
+    if is_sandboxed:
+        write_files({"words.txt": "oi"})
+    main(["simulate", "class" if is_sandboxed else "class/ana/second.py", "--exercise", "task.py", "--seeds", "0"])
+    error = " ".join(capsys.readouterr().err.split())
+    assert "FileNotFoundError" in error
+    assert "REPORTS" not in error
+    assert ("Read this one at the top of the exercise" in error) == is_sandboxed
+
+
 def test_without_a_sandbox_a_class_runs_only_if_the_teacher_accepts_the_risk(
     solution_that_deletes_a_file, tmp_path, monkeypatch, capsys
 ):

@@ -41,6 +41,9 @@ FORMS = {
 """The names that the file defines, each with an example for error messages. They are public, and never change."""
 SENTENCE_CHARACTERS_MAX = 500
 
+DataFiles = tuple[tuple[Path, Path], ...]
+"""For each file: the absolute path by which a task opened it, and its real path, with links and `..` resolved."""
+
 
 class ExerciseFile(NamedTuple):
     """The path as the user typed it, and the file's text."""
@@ -49,8 +52,9 @@ class ExerciseFile(NamedTuple):
     source: str
     library: Helpers = NO_HELPERS
     """The modules that the task imports from its folder. Solutions may import them too."""
-    data_files: tuple[Path, ...] = ()
+    data_files: DataFiles = ()
     """The files that the task read when it was tried without any student's code. A class's sandbox shows them."""
+    is_sandboxed: bool = False
 
     def with_library(self) -> ExerciseFile:
         """Read the library from the disk."""
@@ -116,7 +120,7 @@ class ExerciseFile(NamedTuple):
         except (Exception, SystemExit) as error:
             line = self.sources.line_of_error(error)
             text = excerpt(error_text(error, MODULE_NAME), SENTENCE_CHARACTERS_MAX)
-            if advice := _advice(error, report):
+            if advice := _advice(error, report, is_sandboxed=self.is_sandboxed):
                 text = f"{text.rstrip('.')}. {advice}"
             if line is None:
                 self.reject(text, line=None)
@@ -124,10 +128,15 @@ class ExerciseFile(NamedTuple):
             self.reject(f"`{code}`: {text}", line)
 
 
-def _advice(error: BaseException, report: Report | None) -> str:
+def _advice(error: BaseException, report: Report | None, *, is_sandboxed: bool) -> str:
     if isinstance(error, FrozenInstanceError):
         return _("The run and its events are read-only. Compute what you need from run.events.")
-    if report is None or isinstance(error, NameError):
+    if is_sandboxed and isinstance(error, FileNotFoundError):
+        return _(
+            "A class's sandbox hides your files, except those that the exercise reads before any solution runs. Read "
+            "this one at the top of the exercise, outside its functions."
+        )
+    if report is None or isinstance(error, NameError | OSError):
         return ""
     return _(
         "The solution last reported {values}, on line {line}. To reject malformed reports, declare exact types in "

@@ -12,6 +12,7 @@ import os
 import re
 import sys
 import warnings
+from functools import partial
 from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any
@@ -84,18 +85,21 @@ def _execute(file: ExerciseFile) -> list[ModuleType]:
 
     module = sys.modules[MODULE_NAME] = ModuleType(MODULE_NAME)  # `dataclasses` looks for it there
     loader = ModuleLoader(module, file.sources, execute_helper, __import__)
-    own_builtins = vars(module)["__builtins__"] = vars(builtins) | {"__import__": loader.import_module, "open": _open}
+    replacements = {"__import__": loader.import_module, "open": partial(_open, dict(file.data_files))}
+    own_builtins = vars(module)["__builtins__"] = vars(builtins) | replacements
     file.call(exec, task_code, vars(module))
     return [module, *loader.loaded_helpers]
 
 
-def _open(file: str | Path | int, *arguments: Any, **options: Any) -> object:  # noqa: ANN401 -- those of `open`
-    """Let the task read its data by a relative path, although it runs in the solution's scratch folder."""
+def _open(real_paths: dict[Path, Path], /, file: str | Path | int, *arguments: Any, **options: Any) -> object:  # noqa: ANN401 -- those of `open`
+    """Let the task read its data by a relative path, although it runs in the solution's scratch folder.
+
+    A sandbox shows a data file only at its real path, without the links and folders that the task's path goes through.
+    """
     if isinstance(file, int):
         return open(file, *arguments, **options)  # noqa: PTH123
-    # Unlike `Path.resolve`, this removes `..` without following links, whose targets the sandbox may hide.
-    path = Path(os.path.normpath(absolute(Path(file))))
-    stream = path.open(*arguments, **options)
+    path = absolute(Path(os.fsdecode(file)))
+    stream = open(real_paths.get(path, path), *arguments, **options)  # noqa: PTH123, SIM115
     if stream.readable():
         files_read.add(path)
     return stream
