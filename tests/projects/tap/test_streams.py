@@ -171,7 +171,8 @@ def test_capture_of_one_direction_gives_its_messages_and_no_finding():
     [
         (b"GET / HTTP/1.1\r\n\r\n", "other"),
         (greeting(0, b"CURVE"), "encrypted"),
-        (b"\xff" + bytes(7) + b"\1\x7f\1\3\0\0", "old"),
+        (b"\xff" + bytes(7) + b"\1\x7f\0\3\0\0", "old"),
+        (b"\xff" + bytes(7) + b"\1\x7f\1\x40\0\0", "other"),
         (greeting() + message(b"no handshake"), "malformed"),
         (handshake("DEALER") + b"\xf0\1x", "malformed"),
         (handshake("NONSENSE"), "malformed"),
@@ -184,6 +185,25 @@ def test_unreadable_connection_is_counted_and_the_others_are_read(begin, code):
     wire.tcp(A, B, 6000)[0].write(begin)
     summary = tapped(wire).summary()
     assert (summary.messages, summary.unread, len(summary.problems)) == (2, {code: 1}, 1)
+
+
+@pytest.mark.parametrize("routing_id", [b"", b"ana"])
+def test_connection_between_debians_jeromq_and_a_newer_library_is_read(routing_id):
+    """JeroMQ 0.3 speaks ZMTP 2.0. Its peer offers version 3, and then follows suit."""
+    wire = Wire()
+    near, far = wire.tcp(A, B, 5555)
+    signature = b"\xff" + bytes(7) + b"\1\x7f"
+    near.write(signature)
+    far.write(signature + b"\3")
+    near.write(b"\1\3")
+    far.write(b"\4")
+    for byte in frame(routing_id) + message(*TALK[0]):  # it need not wait for the peer's routing id
+        near.write(bytes([byte]))
+    far.write(frame(b"") + message(*TALK[1]))
+    found = [
+        (one.sender_socket, one.receiver_socket, one.pattern, one.frames) for one in messages_of(pcap(wire.packets))
+    ]
+    assert found == [("REQ", "REP", "request", TALK[0]), ("REP", "REQ", "reply", TALK[1])]
 
 
 def test_connection_with_a_missing_start_is_counted_but_not_decoded():

@@ -1,4 +1,4 @@
-"""Reads one direction of a ZeroMQ connection: ZMTP 3.0 and 3.1 (ZeroMQ RFC 23 and RFC 37).
+"""Reads one direction of a ZeroMQ connection: ZMTP 2.0, 3.0 and 3.1 (ZeroMQ RFC 15, 23 and 37).
 
 A greeting is followed by frames. Nothing marks the start of a frame, so after invalid bytes the rest cannot be read.
 
@@ -63,6 +63,8 @@ _MORE, _LONG, _COMMAND = 1, 2, 4
 _FLAGS_MAX = _LONG | _COMMAND
 _SUBSCRIPTIONS = {b"SUBSCRIBE": b"\x01", b"CANCEL": b"\x00"}
 """The commands of version 3.1, and the first byte of the message that means the same in version 3.0."""
+_SOCKETS_BY_NUMBER = ("PAIR", "PUB", "SUB", "REQ", "REP", "DEALER", "ROUTER", "PULL", "PUSH", "XPUB", "XSUB")
+"""The socket types in a greeting of version 2.0, which Debian's JeroMQ speaks."""
 
 
 def begins_greeting(data: bytes) -> bool:
@@ -114,7 +116,7 @@ class ZmtpReader:
         """The type of the socket that sends, once the handshake has named it."""
         self.routing_id = b""
         self.error = ""
-        """Why the rest cannot be read: other (no ZeroMQ), old (ZMTP 2), encrypted, oversized or malformed."""
+        """Why the rest cannot be read: other (no ZeroMQ), old (before ZMTP 2), encrypted, oversized or malformed."""
         self._on_socket = on_socket
         self._on_message = on_message
         self.is_greeted = False
@@ -181,14 +183,32 @@ class ZmtpReader:
         """
         if data[0] != 0xFF or (len(data) > 9 and not data[9] & 1):
             self.stop("other")
-        elif len(data) > 10 and data[10] < 3:
+        elif len(data) > 10 and data[10] == 0:
             self.stop("old")
+        elif len(data) > 13 and data[12] == 0:
+            return self._read_greeting_of_version_2(data)
         elif len(data) >= GREETING_BYTES:
             mechanism = data[12:32].rstrip(b"\0")
             if mechanism in (b"NULL", b"PLAIN"):
                 self.is_greeted = True
                 return GREETING_BYTES
             self.stop("encrypted" if mechanism in (b"CURVE", b"GSSAPI") else "other")
+        return 0
+
+    def _read_greeting_of_version_2(self, data: bytes) -> int:
+        """Like `_read_greeting`. Byte 11 is the socket type, and a frame with the routing id replaces the handshake.
+
+        Byte 10 doesn't identify this greeting, because a newer library sends its 3 before it sees that the peer is
+        older. Byte 12 does: it has the frame's flags, 0, where version 3 has the first letter of a mechanism.
+        """
+        end = 14 + data[13]
+        if data[11] >= len(_SOCKETS_BY_NUMBER):
+            self.stop("other")
+        elif len(data) >= end:
+            self.resume(_SOCKETS_BY_NUMBER[data[11]])
+            self.routing_id = data[14:end]
+            self._on_socket()
+            return end
         return 0
 
     def _read_frames(self, data: bytes, position: int) -> int:
