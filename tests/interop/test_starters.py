@@ -303,6 +303,30 @@ def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(comm
                 role.close()
 
 
+@pytest.mark.parametrize(
+    "kind", marked(KINDS, pytest.mark.nightly("the same server in a further language"), but=["python"])
+)
+def test_starter_server_learns_the_coordinator_from_the_servers_topic(commands, tmp_path, context, kind):
+    """Without a subscriber, ZeroMQ sends no announcement, so a capture of the system would show no election."""
+    unused, reference_address, proxy_address = free_address(), free_address(), free_address()
+    command = [*commands(kind, "server"), "a", unused, unused, reference_address, proxy_address]
+    with (
+        bound_socket(context, zmq.ROUTER, [reference_address], "--reference") as reference,
+        bound_socket(context, zmq.XPUB, [proxy_address], "--xpub") as proxy,
+        closing(Role(tmp_path, "a", command=command, cwd=tmp_path)) as server,
+    ):
+        assert proxy.poll(HEARD_SECONDS * 1000), server.errors()
+        assert proxy.recv() == b"\x01servers"
+        # The reference never replies, so the server can't work out the coordinator by itself.
+        assert reference.poll(HEARD_SECONDS * 1000), server.errors()
+        address = msgpack.unpackb(reference.recv_multipart()[-1])["data"]["address"]
+        for junk in ([b"servers"], [b"servers", b"\xc1"], [b"servers", msgpack.packb({"data": {}})]):
+            proxy.send_multipart(junk)
+        proxy.send_multipart([b"servers", msgpack.packb({"service": "election", "data": {"coordinator": "b"}})])
+        with PlainClient(context, address) as peer:
+            wait_until(lambda: peer.ask("election")["coordinator"] == "b", "it follows b")
+
+
 @pytest.mark.nightly("builds the server in Go, and sends it thousands of requests")
 @pytest.mark.skipif(sys.platform != "linux", reason="finds the threads of a process in /proc")
 def test_go_server_answers_while_signals_interrupt_its_threads(commands, tmp_path, context):

@@ -1,16 +1,16 @@
 // A small server to begin your own from. It needs: npm install zeromq @msgpack/msgpack
 //
-// Start `coreto up --foreign-servers`, then `node server.mjs NAME [BROKER] [PROXY] [REFERENCE]`, several if you like.
-// Each stores everything in a file of its own, sends it to the others, and fetches from them what it missed.
+// Start `coreto up --foreign-servers`, then `node server.mjs NAME [BROKER] [PROXY] [REFERENCE] [PROXY_SUB]`, several if
+// you like. Each stores everything in a file of its own, sends it to the others, and fetches from them what it missed.
 
 import { randomUUID } from "node:crypto";
 import { appendFileSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
-import { Publisher, Reply, Request } from "zeromq";
+import { Publisher, Reply, Request, Subscriber } from "zeromq";
 
-const usual = ["server-1", "tcp://127.0.0.1:5556", "tcp://127.0.0.1:5557", "tcp://127.0.0.1:5560"];
-const [name, broker, proxy, reference] = usual.map((word, place) => process.argv[place + 2] ?? word);
+const usual = ["server-1", "tcp://127.0.0.1:5556", "tcp://127.0.0.1:5557", "tcp://127.0.0.1:5560", "tcp://127.0.0.1:5558"];
+const [name, broker, proxy, reference, proxySub] = usual.map((word, place) => process.argv[place + 2] ?? word);
 const file = `${name}.log`;
 const ANSWER_MS = 2000; // a server that needs longer is taken for dead
 const CLOCK_MAX = 2 ** 31; // a greater Lamport timestamp is a mistake, and would spoil ours for ever
@@ -150,6 +150,17 @@ async function lookAround() {
   await publisher.send(["servers", pack("election", { coordinator })]);
 }
 
+// Learns the coordinator from its announcements. ZeroMQ sends them only if somebody has subscribed.
+async function listen() {
+  const socket = new Subscriber();
+  socket.connect(proxySub);
+  socket.subscribe("servers");
+  for await (const frames of socket)
+    try {
+      coordinator = unpack(frames.at(-1))[1].coordinator ?? coordinator;
+    } catch {} // anybody can publish anything
+}
+
 appendFileSync(file, "");
 for (const line of readFileSync(file, "utf8").split("\n"))
   try {
@@ -160,6 +171,7 @@ publisher.connect(proxy);
 await peers.bind("tcp://127.0.0.1:*");
 const address = peers.lastEndpoint;
 answer(peers, forServers);
+listen();
 let mine = null;
 while (!mine) mine = await ask(reference, "rank", { user: name, address });
 await lookAround();

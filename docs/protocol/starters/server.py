@@ -1,7 +1,7 @@
 """A small server to begin your own from. It needs: pip install pyzmq msgpack
 
-Start `coreto up --foreign-servers`, then `python server.py NAME [BROKER] [PROXY] [REFERENCE]`, several if you like.
-Each stores everything in a file of its own, sends it to the others, and fetches from them what it missed.
+Start `coreto up --foreign-servers`, then `python server.py NAME [BROKER] [PROXY] [REFERENCE] [PROXY_SUB]`, several if
+you like. Each stores everything in a file of its own, sends it to the others, and fetches from them what it missed.
 """
 
 import contextlib
@@ -16,15 +16,15 @@ import uuid
 import msgpack
 import zmq
 
-USUAL = ["server-1", "tcp://127.0.0.1:5556", "tcp://127.0.0.1:5557", "tcp://127.0.0.1:5560"]
-NAME, BROKER, PROXY, REFERENCE = sys.argv[1:] + USUAL[len(sys.argv) - 1 :]
+USUAL = ["server-1", "tcp://127.0.0.1:5556", "tcp://127.0.0.1:5557", "tcp://127.0.0.1:5560", "tcp://127.0.0.1:5558"]
+NAME, BROKER, PROXY, REFERENCE, PROXY_SUB = sys.argv[1:] + USUAL[len(sys.argv) - 1 :]
 FILE = pathlib.Path(f"{NAME}.log")
 ANSWER_MS = 2000  # a server that needs longer is taken for dead
 CLOCK_MAX = 2**31  # a greater Lamport timestamp is a mistake, and would spoil ours for ever
 SYNC_EVERY = 10  # requests
 
 context = zmq.Context()
-lock = threading.Lock()  # one thread answers clients, one answers servers, and one looks around
+lock = threading.Lock()  # one thread answers clients, one answers servers, one listens, and one looks around
 clock, offset = 0, 0.0  # Lamport's clock, and how far the coordinator's clock is ahead of this machine's (s)
 events, users, channels = {}, set(), set()  # all that is stored, by id; the names in it
 others, seen, coordinator = {}, {}, ""  # of each other server: its address, how many of its events we have
@@ -179,6 +179,18 @@ def look_around(news):
         news.send_multipart([b"servers", pack("election", {"coordinator": NAME})])
 
 
+def listen():
+    """Learn the coordinator from its announcements. ZeroMQ sends them only if somebody has subscribed."""
+    global coordinator
+    socket = context.socket(zmq.SUB)
+    socket.connect(PROXY_SUB)
+    socket.subscribe("servers")
+    while True:
+        frames = socket.recv_multipart()
+        with contextlib.suppress(Exception):  # anybody can publish anything
+            coordinator = str(unpack(frames[-1])[1]["coordinator"])
+
+
 FILE.touch()
 for line in FILE.read_text().splitlines():
     with contextlib.suppress(ValueError):
@@ -189,6 +201,7 @@ publisher.connect(PROXY)
 news.connect(PROXY)
 ADDRESS = f"tcp://127.0.0.1:{peers.bind_to_random_port('tcp://127.0.0.1')}"
 threading.Thread(target=answer, args=(peers, serve_server), daemon=True).start()
+threading.Thread(target=listen, daemon=True).start()
 while not (mine := ask(REFERENCE, "rank", user=NAME, address=ADDRESS)):
     print("the reference is not responding:", REFERENCE)
 look_around(news)

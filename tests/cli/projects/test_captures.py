@@ -150,7 +150,8 @@ def test_diagrams_of_third_party_captures_omit_coreto_terms_and_absent_brokers(r
         shown = ran(*words, capture).out
         assert not OURS.search(shown)
         assert not re.search("broker|proxy", shown)
-    assert "No coordinator announcement" in ran("diagram", capture, "--around", "coordinator", status=1).err
+    for topic in ("coordinator", "kill"):
+        assert "subscribe to `servers`" in ran("diagram", capture, "--around", topic, status=1).err
 
 
 def test_diagram_can_be_filtered_by_announcement_channel_or_kind(ran, capture):
@@ -301,9 +302,13 @@ def test_diagram_around_a_kill_finds_the_dead_coordinator_of_a_capture(ran, tmp_
 
 
 def test_diagram_around_a_kill_says_what_to_use_if_a_capture_shows_none(capsys, tmp_path):
-    (tmp_path / "run.pcap").write_bytes(pcap(System().chat().wire.packets))
+    system = System().chat()
+    system.announce("beta")
+    (tmp_path / "run.pcap").write_bytes(pcap(system.chat(5).wire.packets))
     assert main(["diagram", str(tmp_path / "run.pcap"), "--around", "kill"]) == 1
-    assert "--from and --to" in capsys.readouterr().err
+    error = capsys.readouterr().err
+    assert "--from and --to" in error
+    assert "subscribe" not in error
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])

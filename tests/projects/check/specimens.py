@@ -26,7 +26,7 @@ RECORDED = Path(__file__).parent / "recorded"
 STARTERS = Path(__file__).parents[3] / "docs/protocol/starters"
 WORDS: dict[Kind, tuple[str, ...]] = {
     "client": ("{user}", "{channel}", "{broker}", "{proxy}"),
-    "server": ("{name}", "{broker}", "{proxy}", "{reference}"),
+    "server": ("{name}", "{broker}", "{proxy}", "{reference}", "{proxy_sub}"),
     "reference": ("{port}",),
 }
 KINDS: dict[str, Kind] = {"C": "client", "S": "server", "R": "reference"}

@@ -25,6 +25,10 @@ _NO_KILL = N_("According to this journal, no program was killed and none crashed
 _NO_TAPPED_KILL = N_(
     "No kill or crash was recorded; a capture records only the coordinator's. Choose a period with --from and --to."
 )
+_NO_ANNOUNCEMENT = N_(
+    "No coordinator announcement was seen. ZeroMQ sends a publication only if somebody has subscribed to its topic, "
+    "so make your servers subscribe to `servers`."
+)
 _NO_ELECTION = N_("The journal contains no election: no server became coordinator during the recording.")
 
 
@@ -100,7 +104,7 @@ def _around_coordinator(events: Sequence[Event]) -> Window:
 def _around_announcement(events: Sequence[Event]) -> Window:
     changes = changes_of_coordinator(events)
     if not changes:
-        raise NothingToShowError(_("No coordinator announcement was seen."))
+        raise NothingToShowError(_(_NO_ANNOUNCEMENT))
     caption = _("the announcement of {name}", name=changes[-1].coordinator)
     return Window(changes[-1].time - KILL_SECONDS, changes[-1].time + MARGIN_AFTER, caption)
 
@@ -108,7 +112,7 @@ def _around_announcement(events: Sequence[Event]) -> Window:
 def _around_kill(events: Sequence[Event]) -> Window:
     kills = [event for event in events if _is_kill(event)]
     if not kills:
-        raise NothingToShowError(_(_NO_TAPPED_KILL if is_tapped(events) else _NO_KILL))
+        raise NothingToShowError(_why_no_kill(events))
     kill = max(kills, key=lambda event: event.time)
     first_ack_times = [
         event.time for event in events if event.time >= kill.time and isinstance(event, ev.FirstAcknowledged)
@@ -121,6 +125,14 @@ def _around_kill(events: Sequence[Event]) -> Window:
         _("the crash of {name}", name=name),
         is_election=not is_tapped(events),
     )
+
+
+def _why_no_kill(events: Sequence[Event]) -> str:
+    if not is_tapped(events):
+        return _(_NO_KILL)
+    if changes_of_coordinator(events):
+        return _(_NO_TAPPED_KILL)
+    return f"{_(_NO_TAPPED_KILL)} {_(_NO_ANNOUNCEMENT)}"
 
 
 def _is_kill(event: Event) -> bool:

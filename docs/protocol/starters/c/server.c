@@ -1,7 +1,7 @@
 /* A small server to begin your own from. On Debian:
  *
  *     apt install gcc libzmq3-dev libmsgpack-dev && cc server.c -o server -lzmq -lmsgpackc
- *     ./server NAME [BROKER] [PROXY] [REFERENCE]
+ *     ./server NAME [BROKER] [PROXY] [REFERENCE] [PROXY_SUB]
  *
  * Start `coreto up --foreign-servers` before, and several of these if you like. Each stores everything in a file of its
  * own, sends it to the others, and fetches from them what it missed. */
@@ -345,6 +345,25 @@ static void look_around(void *news, const char *address)
     }
 }
 
+/* Learns the coordinator from its announcements. ZeroMQ sends them only if somebody has subscribed. */
+static void *listen_to_servers(void *socket)
+{
+    zmq_setsockopt(socket, ZMQ_SUBSCRIBE, "servers", 7);
+    for (;;) {
+        struct message part; /* the topic, or a map: anybody can publish anything */
+        char announced[sizeof coordinator];
+        bool more;
+        receive(socket, &part, &more);
+        if (*text(get(part.data, "coordinator"), announced, sizeof announced)) {
+            pthread_mutex_lock(&lock);
+            strcpy(coordinator, announced);
+            pthread_mutex_unlock(&lock);
+        }
+        forget(&part);
+    }
+    return NULL;
+}
+
 /* Opens our file, and reads what an earlier life left in it; an event that was cut off is removed. */
 static void load(void)
 {
@@ -376,6 +395,7 @@ int main(int count, char **words)
     const char *broker = count > 2 ? words[2] : "tcp://127.0.0.1:5556";
     proxy = count > 3 ? words[3] : "tcp://127.0.0.1:5557";
     reference = count > 4 ? words[4] : "tcp://127.0.0.1:5560";
+    const char *proxy_sub = count > 5 ? words[5] : "tcp://127.0.0.1:5558";
     context = zmq_ctx_new();
     setvbuf(stdout, NULL, _IOLBF, 0);
     load();
@@ -383,6 +403,7 @@ int main(int count, char **words)
     zmq_bind(peers, "tcp://127.0.0.1:*");
     zmq_getsockopt(peers, ZMQ_LAST_ENDPOINT, address, &size);
     pthread_create(&thread, NULL, answer_servers, peers);
+    pthread_create(&thread, NULL, listen_to_servers, open_socket(ZMQ_SUB, proxy_sub, -1));
     while (!ask(reference, &mine, "rank", "user", name, "address", address, NULL))
         forget(&mine);
     printf("%s has rank %d\n", name, (int)number(get(mine.data, "rank")));

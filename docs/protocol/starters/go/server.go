@@ -1,7 +1,7 @@
 // A small server to begin your own from. On Debian:
 //
 //	apt install golang libzmq3-dev golang-github-vmihailenco-msgpack.v5-dev
-//	GO111MODULE=off GOPATH=/usr/share/gocode go run server.go course.go NAME [BROKER] [PROXY] [REFERENCE]
+//	GO111MODULE=off GOPATH=/usr/share/gocode go run server.go course.go NAME [BROKER] [PROXY] [REFERENCE] [PROXY_SUB]
 //
 // Start `coreto up --foreign-servers` before, and several of these if you like. Each stores everything in a file of its
 // own, sends it to the others, and fetches from them what it missed.
@@ -257,8 +257,20 @@ func lookAround(news Socket, reference, address string) {
 	}
 }
 
+// listen learns the coordinator from its announcements. ZeroMQ sends them only if somebody has subscribed.
+func listen(socket Socket) {
+	for {
+		frames := socket.receive()
+		if _, data := unpack(frames[len(frames)-1]); text(data["coordinator"]) != "" { // anybody can publish anything
+			lock.Lock()
+			coordinator = text(data["coordinator"])
+			lock.Unlock()
+		}
+	}
+}
+
 func main() {
-	usual := []string{"server-1", "tcp://127.0.0.1:5556", "tcp://127.0.0.1:5557", "tcp://127.0.0.1:5560"}
+	usual := []string{"server-1", "tcp://127.0.0.1:5556", "tcp://127.0.0.1:5557", "tcp://127.0.0.1:5560", "tcp://127.0.0.1:5558"}
 	words := append(os.Args[1:], usual[len(os.Args)-1:]...)
 	name = words[0]
 	stored, _ := os.ReadFile(name + ".log")
@@ -274,6 +286,7 @@ func main() {
 	}
 	peers, address := bound()
 	go answer(peers, words[2], serveServer)
+	go listen(subscriber(words[4], -1, "servers"))
 	var mine Map
 	for mine == nil {
 		mine = ask(words[3], "rank", Map{"user": name, "address": address})

@@ -21,7 +21,7 @@ import org.zeromq.ZMQ;
  * <pre>
  * apt install default-jdk-headless libjeromq-java libmsgpack-java
  * export CLASSPATH='/usr/share/java/*:.'
- * javac *.java && java Server NAME [BROKER] [PROXY] [REFERENCE]
+ * javac *.java && java Server NAME [BROKER] [PROXY] [REFERENCE] [PROXY_SUB]
  * </pre>
  *
  * Start `coreto up --foreign-servers` before, and several of these if you like. Each stores everything in a file of its
@@ -201,6 +201,18 @@ class Server extends Course {
         }
     }
 
+    /** Learns the coordinator from its announcements. ZeroMQ sends them only if somebody has subscribed. */
+    static void listen(String proxy) {
+        ZMQ.Socket socket = open(ZMQ.SUB, proxy, -1);
+        socket.subscribe(bytes("servers"));
+        while (true) {
+            byte[] body = socket.recv();
+            while (socket.hasReceiveMore()) body = socket.recv();
+            JsonNode announced = unpack(body).path("data").path("coordinator");
+            if (announced.isTextual()) coordinator = announced.asText(); // anybody can publish anything
+        }
+    }
+
     static void start(Runnable run) {
         Thread thread = new Thread(run);
         thread.setDaemon(true);
@@ -208,7 +220,8 @@ class Server extends Course {
     }
 
     public static void main(String[] given) throws IOException, InterruptedException {
-        String[] words = words(given, "server-1", "tcp://127.0.0.1:5556", "tcp://127.0.0.1:5557", "tcp://127.0.0.1:5560");
+        String[] words = words(given, "server-1", "tcp://127.0.0.1:5556", "tcp://127.0.0.1:5557", "tcp://127.0.0.1:5560",
+                "tcp://127.0.0.1:5558");
         name = words[0];
         file = Path.of(name + ".log");
         for (String line : Files.exists(file) ? Files.readAllLines(file) : List.<String>of())
@@ -220,6 +233,7 @@ class Server extends Course {
         ZMQ.Socket peers = open(ZMQ.REP, null, -1), news = open(ZMQ.PUB, words[2], -1);
         String address = "tcp://127.0.0.1:" + peers.bindToRandomPort("tcp://127.0.0.1");
         start(() -> answer(peers, words[2], Server::serveServer));
+        start(() -> listen(words[4]));
         JsonNode mine = null;
         while (mine == null) mine = ask(words[3], "rank", map("user", name, "address", address));
         lookAround(news, words[3], address);
