@@ -182,7 +182,7 @@ class Chat(Program):
         channel = f"c{next(numbers)}"
         self.sees("You are in geral")
         self.provoke()
-        self.types(f"/join {channel}")
+        self.types(f"/channel {channel}")
         self.until(lambda: f"are in {channel}" in self.shown, "a command is answered")
 
 
