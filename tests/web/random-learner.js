@@ -95,7 +95,7 @@ class World {
     if (lesson) {
       const [{ cards, began }, { card }] = [this.run, wanted];
       assert(card >= 0 && card <= lesson.cards.length);
-      if (wanted.acted) cards.length = card;
+      if (wanted.acted || wanted.voting === "reopen") cards.length = card;
       if (wanted.cast || !wanted.is_answered) cards[card] = { is_answered: false, surprises: [], ...wanted };
       const results = cards.filter((one) => one.is_answered);
       this.shown = { ...cards[card], began, results, texts: { en: lesson.cards[card] } };

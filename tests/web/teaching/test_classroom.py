@@ -67,6 +67,7 @@ def test_lesson_card_keeps_its_messages_when_the_teacher_returns_to_it(tmp_path)
         assert show(0, is_answered=True)["outcomes"] == [stored]
         assert show(2, is_answered=True)["answered"] == [0, 2]
         assert show(1, is_answered=True, cast={"coordinator": ["a"]}, acted=9)["answered"] == [0, 1], "2 opens again"
+        assert show(0, voting="reopen")["answered"] == [], "trying 0 again undoes what 1 was answered with"
     finally:
         site.server.stop()
 

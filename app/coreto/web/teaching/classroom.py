@@ -166,8 +166,8 @@ class _Presentation:
                 moment=previous_state.moment,
                 condition=previous_state.condition,
             )
-        # The action was carried out anew. Forget the later cards, which were answered without it.
-        if state.acted > previous_state.acted:
+        # The action was carried out anew, or undone to try it again. The later cards were answered in another cluster.
+        if state.acted > previous_state.acted or state.voting == "reopen":
             self.card_states = {
                 index: card_state for index, card_state in self.card_states.items() if index < state.card
             }
