@@ -4,6 +4,7 @@ import json
 import stat
 import sys
 import time
+from pathlib import Path
 
 import msgpack
 import pytest
@@ -127,6 +128,15 @@ def test_control_file_of_a_crashed_cluster_is_treated_like_a_missing_cluster(mon
     monkeypatch.setattr("coreto.launcher.admin.control_client.INFO_TIMEOUT_MS", 100)
     file.write_text(json.dumps({"address": free_address(), "token": "x"}))
     assert find_running(file) is None
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows can't delete a program's current folder")
+def test_deleted_current_folder_is_treated_like_a_missing_cluster(tmp_path, monkeypatch):
+    (folder := tmp_path / "deleted").mkdir()
+    monkeypatch.chdir(folder)
+    folder.rmdir()
+    with pytest.raises(UnreachableError):
+        ControlClient(Path("data/control.json")).info()
 
 
 def test_error_distinguishes_a_missing_cluster_from_one_that_does_not_answer(tmp_path, monkeypatch):
