@@ -74,7 +74,7 @@ def test_bot_raises_an_error_if_a_startup_request_is_refused(method):
 def test_name_code_store_accepts_an_empty_user_name():
     codes = Codes()
     codes.keep("", "secret")
-    assert (codes.of(""), "secret" in codes, "other" in codes) == ("secret", True, False)
+    assert (codes.of(""), codes.of("ana")) == ("secret", "")
 
 
 S1 = ListedServer("s1", 1, "inproc://s1", coordinator=False)

@@ -425,7 +425,6 @@ def test_person_is_asked_before_a_channel_with_messages_is_deleted(run, session,
 def test_user_is_told_when_a_command_deferred_by_the_name_protection_prompt_is_dropped(run, session):
     run("/login ana")
     session.mode = Mode.LINE_MODE
-    session.control = object()
     execute(session, "/invite terminal\n")  # as the plain prompt reads it
     execute(session, "/users\n")
     assert "/invite terminal was not run. You can type it again." in session.notices.take_news()

@@ -33,7 +33,7 @@ def test_exported_page_contains_no_script_from_the_journal():
 def test_diagram_of_a_hostile_journal_does_not_contain_injected_html(kind):
     events = [event for event in hostile(HTML) if event.time < 1e15]
     window = whole_window(events) if kind == "plots" else default_window(events)
-    svg = draw(events, kind, window.since, window.until, "en", window.last)
+    svg = draw(events, kind, window.since, window.until, "en")
     assert "<img" not in svg
     assert "<script" not in svg
 
