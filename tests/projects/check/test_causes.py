@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.projects.check.program_record import CheckerAction, ProgramRecord, topic_of
+from coreto.projects.check.program_record import CheckerAction, Exited, ProgramRecord, topic_of
 from coreto.projects.check.programs.operators import request_loop
 from tests.projects.check.broken_servers import SERVER, without
 from tests.projects.check.recordings import act, asked, judged, with_act, without_acts
@@ -10,6 +10,13 @@ from tests.projects.check.recordings import act, asked, judged, with_act, withou
 
 def verdict_of(rule, record):
     return next(verdict for verdict in judged("server", record) if verdict.rule == rule)
+
+
+def test_server_without_a_loop_is_recognised_even_if_its_exit_is_recorded_before_its_reply():
+    first, second = SERVER.calls("broker", asked_by_program=False)[:2]
+    exited = Exited(time=0.0, program=first.request.program, reason="status 0")
+    record = ProgramRecord((first.request, exited, first.reply, second.request, second.reply, exited))
+    assert "exits after each reply" in verdict_of("S1", record).cause
 
 
 def test_lost_publications_are_not_said_to_lack_their_text():

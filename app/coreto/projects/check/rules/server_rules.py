@@ -91,11 +91,17 @@ def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
 
 def _exit_after_each_reply(record: ProgramRecord) -> str:
     """If the program sent several replies, but never two in one run, return the reason for its first exit."""
+    messages = [entry for entry in record.entries if isinstance(entry, ProgramMessage) and entry.hop in REQUESTING_HOPS]
+    answered = {(reply.program, reply.connection) for reply in messages if reply.sent}
+    # One thread records the replies and another the exits, so an exit can come before the reply that it followed. The
+    # request is recorded before it is sent, and so always stands in the right run.
+    requests = {
+        message for message in messages if not message.sent and (message.program, message.connection) in answered
+    }
     events = [
         entry
         for entry in record.entries
-        if isinstance(entry, Exited)
-        or (isinstance(entry, ProgramMessage) and entry.sent and entry.hop in REQUESTING_HOPS)
+        if isinstance(entry, Exited) or (isinstance(entry, ProgramMessage) and entry in requests)
     ]
     replies_per_run = [len(list(run)) for kind, run in groupby(events, type) if kind is ProgramMessage]
     if len(replies_per_run) > 1 and max(replies_per_run) == 1:
