@@ -62,9 +62,11 @@ def test_lesson_opens_from_a_url_and_its_challenge_can_be_solved_from_a_terminal
         expect(page.locator(".lesson-reply")).to_contain_text("/slow-disk")
         terminal.login("caio")
         assert "error" not in cluster.run("/kill s1,s2")
-        page.wait_for_function("() => !coreto.page.state.coordinator")
-        with pytest.raises(ClientError):
+        # Until s3 has stepped down, it would take the message, and commit it after the restart.
+        page.wait_for_function("() => !coreto.page.state.coordinator && coreto.page.state.measured?.is_refusing")
+        with pytest.raises(ClientError) as refusal:
             terminal.publish("caio", "geral", "hello?")
+        assert refusal.value.code == "no_quorum"
         assert "error" not in cluster.run("/restart all")
         page.reload()
         learner.go_on("Check")
