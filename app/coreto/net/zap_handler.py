@@ -33,7 +33,11 @@ class ZapHandler:
 
     def start(self) -> None:
         zap_socket = self._context.socket(zmq.REP)
-        zap_socket.bind(_ZAP_ADDRESS)
+        try:
+            zap_socket.bind(_ZAP_ADDRESS)
+        except zmq.ZMQError:
+            zap_socket.close()
+            raise
         self._thread.start("keys", lambda: self._serve(zap_socket))
 
     def stop(self) -> None:
@@ -52,6 +56,8 @@ class ZapHandler:
             while len(frames := zap_socket.recv_multipart()) > 1:
                 zap_socket.send_multipart(self._reply_to(frames))
             zap_socket.send(b"")
+            # `close` frees the address later, in ZeroMQ's own thread, so the next `start` could find it in use.
+            zap_socket.unbind(_ZAP_ADDRESS)
 
     def _reply_to(self, request: list[bytes]) -> list[bytes]:
         version, request_id, domain, _address, _identity, mechanism, *credentials = request
