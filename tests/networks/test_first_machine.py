@@ -90,7 +90,8 @@ def test_protected_names_and_teacher_rights_survive_replacing_the_first_machine(
     teacher.type("/join @ana", "minha nota")
     for name in ("ana", "prof"):
         room.third.open("chat", "--plain", "--host", room.second.address, "--user", name).shows("is protected")
-    teacher.type("/class free ana", "Anybody can take the name ana")
+    teacher.type("/class free ana", "Type yes")
+    teacher.type("yes", "Anybody can take the name ana")
     assert "Messages to ana are private" in teacher.text.partition("Anybody can take")[0]
     room.third.open("chat", "--plain", "--host", room.second.address, "--user", "ana").shows("You are in geral")
 

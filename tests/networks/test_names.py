@@ -35,7 +35,8 @@ def test_protected_names_prevent_impersonation_and_recover_after_an_address_chan
         teacher.shows("You are in geral")
         address = "http://" + teacher.type("/invite", r"[\d.]+:\d+/\w{6}\b")[0]
         assert urlsplit(address).hostname != urlsplit(invitation).hostname
-        teacher.type("/class free-all", "All names but yours are free")
+        teacher.type("/class free-all", "Type yes")
+        teacher.type("yes", "All names but yours are free")
         for name, phone in {"bia": bia, "caio": caio}.items():
             phone.page.goto(address)
             _is_refused(phone, "prof", "is protected")

@@ -5,8 +5,10 @@ import pytest
 from coreto.client.errors import RefusedError
 from coreto.commands.errors import ChatError, UsageError
 from coreto.commands.interpreter.execute import execute
+from coreto.commands.session import Mode
 from coreto.launcher.data.key_file import own_key
 from coreto.output.render import render
+from coreto.output.results import Leave
 from coreto.prompt.status_line import status_line
 
 
@@ -65,6 +67,60 @@ def test_message_can_be_hidden_by_quoting_some_of_its_words(teacher, chat):
         execute(teacher, '/class hide "another word"')
     execute(teacher, '/class hide "rude word"')
     assert chat.decisions == [("hide", teacher.last_sent.index)]
+
+
+def publish(session, *texts):
+    """Return the log index of each text."""
+    execute(session, "/login ana")
+    return [execute(session, f"/publish geral {text}").message.index for text in texts]
+
+
+@pytest.mark.parametrize("mode", [Mode.LINE_MODE, Mode.PAGE])
+@pytest.mark.parametrize(
+    ("line", "loss"),
+    [
+        ('/class hide "oi"', "ana: “oi ana”"),
+        ("/class hide @ana", "all their messages"),
+        ("/class free ana", "without its private messages"),
+        ("/class free-all", "lose their private messages"),
+    ],
+)
+def test_irreversible_decision_names_its_loss_and_waits_for_a_yes(teacher, chat, mode, line, loss):
+    publish(teacher, "oi ana", "boa noite")
+    teacher.mode = mode
+    assert loss in execute(teacher, line).text
+    execute(teacher, "no")
+    assert not chat.decisions
+    execute(teacher, line)
+    execute(teacher, "yes")
+    assert chat.decisions
+
+
+@pytest.mark.parametrize("action", ["hide", "mute-author"])
+def test_script_moderates_a_message_only_if_exactly_one_fits(teacher, chat, action):
+    indexes = publish(teacher, "oi ana", "oi bia", "boa noite", "a nata")
+    with pytest.raises(ChatError, match="2 messages contain 'oi'"):
+        execute(teacher, f'/class {action} "oi"')
+    execute(teacher, f'/class {action} "ana"')
+    assert chat.decisions == [(action.replace("-", "_"), indexes[0])]
+
+
+def test_hiding_the_same_words_twice_hides_two_messages(teacher, chat):
+    indexes = publish(teacher, "spam", "spam", "no spam here")
+    teacher.mode = Mode.PAGE
+    for line in ('/class hide "spam"', "yes") * 2:
+        execute(teacher, line)
+    assert chat.decisions == [("hide", indexes[1]), ("hide", indexes[0])]
+
+
+@pytest.mark.parametrize("answer", ["yes", "/quit"])
+def test_quit_with_unsaved_votes_asks_first(teacher, control, monkeypatch, answer):
+    monkeypatch.setattr(control, "info", lambda: {"unsaved_votes": ["failover"]})
+    teacher.is_host = True
+    assert isinstance(execute(teacher, "/quit"), Leave), "a script isn't asked"
+    teacher.mode = Mode.LINE_MODE
+    assert "votes in failover" in execute(teacher, "/quit").text
+    assert isinstance(execute(teacher, answer), Leave)
 
 
 def test_invitation_to_the_chat_contains_only_the_chat_key(teacher, control, tmp_path):

@@ -416,7 +416,7 @@ def test_person_is_asked_before_a_channel_with_messages_is_deleted(run, session,
     for line in ("/login ana", "/channel prova", "/join prova", "na sexta"):
         run(line)
     session.mode = Mode.LINE_MODE
-    assert "Type yes to delete the channel" in execute(session, "/delete prova").text
+    assert "Delete the channel prova for everybody?" in execute(session, "/delete prova").text
     assert "prova" in chat.rooms
     execute(session, answer)
     assert ("prova" in chat.rooms) is is_kept

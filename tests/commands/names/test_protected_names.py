@@ -127,7 +127,8 @@ def test_teacher_can_mute_an_author_issue_a_name_code_and_unprotect_a_name(prof,
     assert not code_in(prof.screen.text())
     code = code_in(answer(prof, "yes", "Enter hides it"))
     answer(bia, f"/login bia {code}", "You are logged in as bia.")
-    answer(prof, "/class free bia", "Anybody can take the name bia")
+    answer(prof, "/class free bia", "Free the name bia?")
+    answer(prof, "yes", "Anybody can take the name bia")
     bia.sees("The name 'bia' is no longer protected")
     assert not code_in(prof.screen.text() + bia.screen.text())
 

@@ -250,7 +250,7 @@ class Lesson:
     def delete(self, channel):
         if channel in self.names and self._others_can_act():
             self.deleted[channel] = self._history(self.names[channel])
-            self._as_bia("channel", channel=self.names.pop(channel), change="remove")
+            self._as_bia("delete", channel=self.names.pop(channel), is_confirmed=True)
             self.is_open &= self.chosen != channel
 
     def hide(self):
@@ -401,6 +401,7 @@ class Lesson:
         if self.muted:
             self.mute()
         self.cluster.run(f"/class free {self.user}")
+        self.cluster.run("yes")
 
     def _log_in(self, user):
         self.user = user

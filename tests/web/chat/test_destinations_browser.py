@@ -82,6 +82,7 @@ def test_hidden_and_deleted_texts_leave_every_screen_whoever_gave_the_command(br
 
         offline.hide(is_hidden=True)
         cluster.run("/class hide @caio")
+        cluster.run("yes")
         for screen in (online, projector):
             expect(screen.page.locator("body")).not_to_contain_text("insulto 6")
         wait_until(lambda: online.texts() == ["antiga", *[HIDDEN] * 65], "only the insults are hidden")
@@ -90,7 +91,7 @@ def test_hidden_and_deleted_texts_leave_every_screen_whoever_gave_the_command(br
 
         offline.page.evaluate("coreto.talk.hear = () => {}")  # the news is lost with the connection
         offline.hide(is_hidden=True)
-        answer = cluster.ask("/chat/channel", {"lang": "en", "user": "bia", "channel": "muro", "change": "remove"})
+        answer = cluster.ask("/chat/delete", {"lang": "en", "user": "bia", "channel": "muro", "is_confirmed": True})
         assert "error" not in answer
         online.is_in("No chat is open")
         client.create_channel("muro")

@@ -51,10 +51,11 @@ def test_channel_opens_at_the_first_of_many_unread_messages_and_counts_fall_whil
         ana.open("geral")
         expect(ana.page.locator(".chat-rule.unread")).to_be_in_viewport()
         expect(ana.message("@ana first")).to_be_in_viewport()
+        expect(ana.page.locator(".chat-rule.unread")).to_have_text("90 unread")  # as the list said
         unread, mentions = ana.page.evaluate(COUNTS)
         assert (70 < unread < 90, mentions) == (True, 1)
         scroll_to(ana, "m40")
-        expect(ana.page.locator(".chat-to-end")).to_have_text(re.compile("↓ 5[01] unread"))
+        expect(ana.page.locator(".chat-to-end")).to_have_text(re.compile("↓ 5[01] left to read"))
         ana.page.evaluate("coreto.talk.sync()")
         assert ana.page.evaluate(COUNTS) in ([50, 1], [51, 1])
         ana.page.click(".chat-to-end")
@@ -66,9 +67,9 @@ def test_channel_opens_at_the_first_of_many_unread_messages_and_counts_fall_whil
         write(client, (f"n{number}" for number in range(1, 131)))
         ana.hide(is_hidden=False)
         expect(ana.message("n1")).to_be_in_viewport()
-        expect(ana.page.locator(".chat-to-end")).to_have_text("↓ 99+ unread")
+        expect(ana.page.locator(".chat-to-end")).to_have_text("↓ 99+ left to read")
         scroll_to(ana, "n50")
-        expect(ana.page.locator(".chat-to-end")).to_have_text(re.compile("↓ 8[01] unread"))
+        expect(ana.page.locator(".chat-to-end")).to_have_text(re.compile("↓ 8[01] left to read"))
 
 
 def test_links_keep_their_whole_address_across_the_fold_and_end_before_the_sentences_bracket(browser, room):

@@ -15,8 +15,8 @@ from coreto.commands.chat.typed_names import matching_conversation
 from coreto.commands.chat.unread_counts import total_label
 from coreto.commands.errors import ChatError
 from coreto.commands.interpreter.command_definition import command
+from coreto.commands.irreversible import ask_before_loss
 from coreto.commands.names.protection import protect
-from coreto.commands.question import ask_to_confirm
 from coreto.commands.session import ChatSession
 from coreto.commands.written_files import write_parts
 from coreto.launcher.program.program_name import typed_program
@@ -128,20 +128,17 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
     "/delete estudo",
     also="apagar excluir",
     browser="chat",
-    has_browser_version=True,
 )
 def _delete(session: ChatSession, channel: str) -> Done:
-    """Delete a channel. If it has messages, first ask a person at a terminal."""
-    user = session.require_user()
-    if session.is_at_terminal and session.chat.history(channel=channel, limit=1):
-        question = _(
-            "The messages in {channel} will no longer be readable in the chat, but their text stays on the servers' "
-            "disks. Type yes to delete the channel.",
-            channel=channel,
-        )
-        delete = partial(_delete_channel, session, user, channel)
-        return ask_to_confirm(session, question, delete, line=f'/delete "{channel}"')
-    return _delete_channel(session, user, channel)
+    delete = partial(_delete_channel, session, session.require_user(), channel)
+    if not session.can_ask or not session.chat.history(channel=channel, limit=1):
+        return delete()
+    question = _(
+        "Delete the channel {channel} for everybody? Its messages will no longer be readable in the chat, but their "
+        "text stays on the servers' disks.",
+        channel=channel,
+    )
+    return ask_before_loss(session, question, delete, line=f'/delete "{channel}"')
 
 
 def _delete_channel(session: ChatSession, user: str, channel: str) -> Done:

@@ -19,6 +19,7 @@ from coreto.client.cluster_state import SurveyedServer
 from coreto.client.errors import RefusedError, UnreachableError, UnsupportedError
 from coreto.client.membership import Members, may_fail
 from coreto.client.refusals import teacher_only
+from coreto.commands.chat.shown_messages import messages_containing
 from coreto.commands.cluster.admin_results import announcement_result, election_table
 from coreto.commands.cluster.coordinator_name import confirmed_coordinator, no_coordinator_sentence, resolve_roles
 from coreto.commands.cluster.display_labels import with_display_labels
@@ -506,7 +507,7 @@ def brief_table(title: str, steps: Sequence[tuple[Event, str]], question: str) -
 
 
 def index_of(session: ChatSession, text: str = "") -> int:
-    """Return the log index of the latest message on the screen that contains this text.
+    """Return the log index of the message on the screen that best fits this text.
 
     If `text` is empty, return the log index of the latest message sent at this prompt.
     """
@@ -518,15 +519,7 @@ def index_of(session: ChatSession, text: str = "") -> int:
         if not session.last_sent.index:  # a student's server has no log
             raise UnsupportedError
         return session.last_sent.index
-    search_text = comparable(text)
-    indexes = [
-        message.index
-        for message in tuple(session.shown_messages)
-        if message.index and search_text in comparable(message.message)
-    ]
-    if not indexes:
-        raise ChatError(_("No message shown here contains '{text}'. To search older ones, type /search.", text=text))
-    return indexes[-1]
+    return messages_containing(session, text)[-1].index
 
 
 def _index_of_late_message(session: ChatSession) -> int:

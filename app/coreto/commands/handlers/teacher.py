@@ -8,28 +8,33 @@ messages; `code` makes a new code, and `free` ends the protection.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from coreto.client.bot import CHANNELS, bot_names
 from coreto.commands.chat.partial_answers import list_label
+from coreto.commands.chat.shown_messages import forget_message, message_to_moderate
 from coreto.commands.chat.typed_names import matching_conversation
 from coreto.commands.cluster.invitation import invite
 from coreto.commands.errors import UsageError, refused
-from coreto.commands.handlers.cluster import index_of, refuse_if_replaced
+from coreto.commands.handlers.cluster import refuse_if_replaced
 from coreto.commands.interpreter.command_definition import BY_NAME, QUOTES, command, whole_number
+from coreto.commands.irreversible import ask_before_loss
 from coreto.commands.names import teacher_answers
 from coreto.commands.names.protection import renew_code
 from coreto.commands.session import ChatSession
 from coreto.launcher.admin.requests import Bots
 from coreto.output.results import Done, Fact, Facts, Rows
 from coreto.texts import N_, _
-from coreto.wire.names import clean_name, comparable
+from coreto.wire.names import clean_name, comparable, printable
 from coreto.wire.refusal import RefusalError
 
 BOTS_MAX = 50
 """Maximum bots that /bots starts."""
 SLOW_SECONDS_MAX = 3_600
 """Maximum seconds between two messages in slow mode."""
+QUOTED_CHARACTERS_MAX = 200
+"""Maximum characters of a message that a question repeats."""
 _CONFIRM_NUMBER_MAX = 999_999_999
 """Largest number that `/class confirm` sends; the servers compare it with the digits of each request."""
 PORTUGUESE = {
@@ -80,8 +85,10 @@ def _class(session: ChatSession, decision: str = "") -> Done | Facts | Rows:
             user = _existing_user(session, rest)
             session.chat.moderate("unmute", user=user)
             return Done(_("{user} can write again.", user=user))
+        case "hide" if rest.startswith("@"):
+            return _ask_to_hide_user(session, _exact_user(session, rest))
         case "hide" if rest:
-            return _hide(session, rest)
+            return _ask_to_hide_message(session, rest.strip(QUOTES))
         case action:  # also an action above with a wrong argument, which ends in the usage error there
             return _manage_names(session, action, rest)
 
@@ -97,19 +104,15 @@ def _manage_names(session: ChatSession, action: str, rest: str) -> Done | Rows:
         case "admit" if not rest:
             return teacher_answers.admit(session)
         case "mute-author" if rest.strip(QUOTES):
-            reply = session.chat.moderate("mute_author", number=index_of(session, rest.strip(QUOTES)))
+            message = message_to_moderate(session, rest.strip(QUOTES))
+            reply = session.chat.moderate("mute_author", number=message.index)
             return Done(_mute_confirmation(session, reply.get("user", ""), reply))
         case "code" if rest:
-            return renew_code(session, _user_name(rest))
+            return renew_code(session, _exact_user(session, rest))
         case "free" if rest:
-            user = _user_name(rest)
-            session.chat.moderate("free", user=user)
-            return Done(
-                _("Anybody can take the name {user} now, but will not see its earlier private messages.", user=user)
-            )
+            return _ask_to_free(session, _exact_user(session, rest))
         case "free-all" if not rest:
-            session.chat.moderate("free_all")
-            return Done(_("All names but yours are free: everybody can log in and protect their name again."))
+            return _ask_to_free_all(session)
         case _:
             usage = BY_NAME["class"].usage
             raise UsageError(_("Choose what to do: {usage}. For example: /class slow 10", usage=usage))
@@ -178,6 +181,14 @@ def _user_name(text: str) -> str:
         raise refused(refusal) from None
 
 
+def _exact_user(session: ChatSession, text: str) -> str:
+    """Like `_user_name`, but after an @, quotes may be part of the name: `@"bia"` can be somebody other than bia."""
+    literal_name = text.removeprefix("@")
+    if text.startswith("@") and literal_name in session.chat.users():
+        return literal_name
+    return _user_name(text)
+
+
 def _existing_user(session: ChatSession, text: str) -> str:
     """Like `_user_name`, in any case. Decisions that can't be undone need the exact name."""
     return matching_conversation(_user_name(text), session.chat.users())
@@ -231,8 +242,8 @@ def _mute_confirmation(session: ChatSession, user: str, reply: Mapping[str, Any]
         confirmation = _name_muted_text(session, user, machine)
     else:
         confirmation = _(
-            "Nobody at {machine} can write now. {user} can still write from other machines. To undo this, type /class "
-            "unmute {user}.",
+            "Nobody at {machine} can write now. {user} can still write from other machines. To end the mute, type "
+            "/class unmute {user}.",
             user=user,
             machine=machine,
         )
@@ -244,40 +255,79 @@ def _mute_confirmation(session: ChatSession, user: str, reply: Mapping[str, Any]
 def _name_muted_text(session: ChatSession, user: str, machine: str) -> str:
     if user == session.user:  # muting does not apply to the teacher's own programs
         return _(
-            "Nobody but you can write as {user} now. To undo this, type /class unmute {user}.",
+            "Nobody but you can write as {user} now. To end the mute, type /class unmute {user}.",
             user=user,
         )
     if machine:
         return _(
-            "{user} can no longer write, and neither can anybody else at {machine}. To undo this, type /class "
+            "{user} can no longer write, and neither can anybody else at {machine}. To end the mute, type /class "
             "unmute {user}.",
             user=user,
             machine=machine,
         )
     return _(
-        "{user} can no longer write. If the same person comes back under another name, mute that name too. To undo "
-        "this, type /class unmute {user}.",
+        "{user} can no longer write. If the same person comes back under another name, mute that name too. To end "
+        "the mute, type /class unmute {user}.",
         user=user,
     )
 
 
-def _hide(session: ChatSession, target: str) -> Done:
-    """Hide all messages of `@USER`, and mute that user too. Any other target is a text, by which `index_of` finds the
-    log index of one message."""
-    if target.startswith("@"):
-        user = _user_name(target)
-        mute_confirmation = _mute(session, user)
-        reply = session.chat.moderate("hide", user=user)
-        channels = reply.get("channels")
-        sentences = [_("Messages and topics from {user} are hidden.", user=user), mute_confirmation]
-        if channels:
-            sentences.append(
-                _(
-                    "{user} created these channels, which you can /rename or /delete: {channels}.",
-                    user=user,
-                    channels=list_label(channels, reply.get("more_channels", 0)),
-                )
-            )
-        return Done(" ".join(sentences))
-    session.chat.moderate("hide", number=index_of(session, target.strip(QUOTES)))
+def _ask_to_hide_message(session: ChatSession, text: str) -> Done:
+    message = message_to_moderate(session, text)
+    question = _(
+        "Hide this message from everybody? {user}: “{text}”. This is permanent: it can't be shown again.",
+        user=message.user,
+        text=printable(" ".join(message.message.split()), QUOTED_CHARACTERS_MAX),
+    )
+    return ask_before_loss(session, question, partial(_hide_message, session, message.index), line="/class hide")
+
+
+def _hide_message(session: ChatSession, index: int) -> Done:
+    session.chat.moderate("hide", number=index)
+    forget_message(session, index)
     return Done(_("The message is now hidden in the history and in browsers. Terminals that have shown it still do."))
+
+
+def _ask_to_hide_user(session: ChatSession, user: str) -> Done:
+    question = _(
+        "Mute {user}, and hide all their messages and topics? This is permanent: they can't be shown again.", user=user
+    )
+    return ask_before_loss(session, question, partial(_hide_user, session, user), line="/class hide")
+
+
+def _hide_user(session: ChatSession, user: str) -> Done:
+    mute_confirmation = _mute(session, user)
+    reply = session.chat.moderate("hide", user=user)
+    sentences = [_("Messages and topics from {user} are hidden permanently.", user=user), mute_confirmation]
+    if channels := reply.get("channels"):
+        sentences.append(
+            _(
+                "{user} created these channels, which you can /rename or /delete: {channels}.",
+                user=user,
+                channels=list_label(channels, reply.get("more_channels", 0)),
+            )
+        )
+    return Done(" ".join(sentences))
+
+
+def _ask_to_free(session: ChatSession, user: str) -> Done:
+    def free() -> Done:
+        session.chat.moderate("free", user=user)
+        return Done(
+            _("Anybody can take the name {user} now, but will not see its earlier private messages.", user=user)
+        )
+
+    question = _("Free the name {user}? Anybody can then take it, but without its private messages.", user=user)
+    return ask_before_loss(session, question, free, line="/class free")
+
+
+def _ask_to_free_all(session: ChatSession) -> Done:
+    def free_all() -> Done:
+        session.chat.moderate("free_all")
+        return Done(_("All names but yours are free: everybody can log in and protect their name again."))
+
+    question = _(
+        "Free all names but yours? Everyone must log in again. Students who have lost their codes lose their private "
+        "messages."
+    )
+    return ask_before_loss(session, question, free_all, line="/class free-all")

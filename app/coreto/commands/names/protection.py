@@ -22,6 +22,7 @@ from typing import Any
 from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.commands.interpreter.command_definition import BY_NAME, command_named
+from coreto.commands.irreversible import ask_before_loss
 from coreto.commands.names.dialogue import CodeError, NameRequest, resembles_code
 from coreto.commands.question import NO, YES, Question, answer_in, ask_to_confirm
 from coreto.commands.session import ChatSession, Mode
@@ -352,8 +353,18 @@ def _ask_to_recover(session: ChatSession, user: str, code: str) -> Done:
     )
 
 
+class RenewedCode(Done, frozen=True, kw_only=True):
+    """A new code for a name. The web interface shows it only on request, instead of `text`."""
+
+    user: str
+    code: str
+
+
 def renew_code(session: ChatSession, user: str) -> Done:
-    return _away_from_projector(session, f'/class code "{user}"', partial(_renew_code, session, user))
+    question = _("Replace {user}'s code? The old one stops working on every device.", user=user)
+    if session.is_at_terminal:
+        question = " ".join([question, _("Turn off the projector first: anybody who sees the code can use the name.")])
+    return ask_before_loss(session, question, partial(_renew_code, session, user), line=f'/class code "{user}"')
 
 
 def _renew_code(session: ChatSession, user: str) -> Done:
@@ -361,7 +372,7 @@ def _renew_code(session: ChatSession, user: str) -> Done:
     if user == session.user:
         session.chat.codes.keep(user, code)
         _save_code(session, user, code)
-    return _show_code(session, user, code)
+    return RenewedCode(_show_code(session, user, code).text, user=user, code=code)
 
 
 def has_students_code(session: ChatSession) -> bool:

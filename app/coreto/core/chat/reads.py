@@ -243,7 +243,7 @@ def _current_channel_name(request: History, chat: Chat) -> str:
 def _channel_history(
     request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalogue, *, is_current: bool
 ) -> dict[str, Any]:
-    """Return a page of a channel's messages, with its id, topic and new name.
+    """Return a page of a channel's messages, with its id, creator, topic and new name.
 
     `is_current`: whether our tables are known to have every committed write. Only then does a request beyond the last
     message show that the channel was created again, and not merely that this server is behind.
@@ -265,6 +265,8 @@ def _channel_history(
     elif topic_text:
         answer["author"] = _topic_author(name, chat)["user"]
     answer["created"] = topic.created
+    if creator := channel_row(chat.tables, name).creator:
+        answer["creator"] = creator
     if topic_text:
         answer["topic"] = topic_text
     if was_renamed:

@@ -1,26 +1,33 @@
 """Handles commands typed in the web chat, using the prompt's parser.
 
 The browser carries out a chat command itself, with the same requests as its buttons. Chat commands that the browser
-does not implement go to `/chat/command`, and all non-chat commands go to `/run`.
+does not implement go to `/chat/command`, `/class` goes to `/chat/class`, and all other commands go to `/run`.
+
+An action that can't be undone is always a command, even behind a button. If the answer has a `question`, the browser
+shows it, and after a yes repeats the request with `is_confirmed`.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
+import msgspec
+
 from coreto.commands.cluster.coordinator_name import resolve_arguments
 from coreto.commands.errors import ChatError
 from coreto.commands.handlers import COMMANDS as ALL
-from coreto.commands.interpreter.command_definition import GROUPS, PromptCommand
+from coreto.commands.interpreter.command_definition import BY_NAME, GROUPS, PromptCommand
 from coreto.commands.interpreter.command_suggestions import translations
 from coreto.commands.interpreter.parse import command_of, lane_of, parse
 from coreto.commands.interpreter.pasted_input import kind_of, list_items, may_continue, opens_conversation
-from coreto.commands.session import ChatSession
+from coreto.commands.names.protection import RenewedCode
+from coreto.commands.question import YES
+from coreto.commands.session import ChatSession, Mode
 from coreto.output.json_data import data_of
-from coreto.output.results import Drawing, Facts, Result, Rows
+from coreto.output.results import ChatMessage, Drawing, Facts, Result, Rows
 from coreto.output.tables import cell
 from coreto.texts import _
-from coreto.web.chat.requests import ChatRequest
+from coreto.web.chat.requests import ChatRequest, Index
 from coreto.web.chat.tab_connections import TabSession
 from coreto.web.server.access_keys import AccessLevel, allows
 
@@ -33,6 +40,30 @@ class UserCommandRequest(ChatRequest):
 
     line: str
     place: str = ""
+    is_confirmed: bool = False
+
+
+class DeleteRequest(ChatRequest):
+    """Run `/delete` for a button. A channel's name may contain quotes, so it isn't put into a line."""
+
+    channel: str
+    is_confirmed: bool = False
+
+
+class ShownMessage(msgspec.Struct):
+    """A message on the teacher's screen."""
+
+    index: Index
+    user: str
+    text: str
+
+
+class ClassCommandRequest(ChatRequest):
+    """Run `/class` with the argument `decision`. A quoted text in it means one of the `shown` messages."""
+
+    decision: str = ""
+    shown: tuple[ShownMessage, ...] = ()
+    is_confirmed: bool = False
 
 
 def available_commands(access_level: AccessLevel) -> list[dict[str, Any]]:
@@ -89,14 +120,42 @@ def _is_independent_of_chat(line: str) -> bool:
 
 
 def run_as_user(tab: TabSession, request: UserCommandRequest) -> dict[str, Any]:
-    """The session lasts for one command, so the tab's next user inherits nothing from it."""
     parsed = parse(request.line)
     if parsed.command.browser != "chat" or parsed.command.has_browser_version:
         raise ChatError(_("You cannot use /{name} on this page.", name=parsed.command.name))
-    session = ChatSession(tab.chat)
-    session.user = request.user
+    session = _session(tab, request)
     session.open_conversation = request.place
     result = parsed.command.handler(session, **resolve_arguments(session, parsed.command, parsed.arguments))
+    return _answer(session, result, is_confirmed=request.is_confirmed)
+
+
+def run_class_command(tab: TabSession, request: ClassCommandRequest) -> dict[str, Any]:
+    session = _session(tab, request)
+    session.shown_messages.extend(ChatMessage("", one.user, one.text, 0.0, index=one.index) for one in request.shown)
+    result = BY_NAME["class"].handler(session, decision=request.decision)
+    return _answer(session, result, is_confirmed=request.is_confirmed)
+
+
+def run_delete_command(tab: TabSession, request: DeleteRequest) -> dict[str, Any]:
+    session = _session(tab, request)
+    result = BY_NAME["delete"].handler(session, channel=request.channel)
+    return _answer(session, result, is_confirmed=request.is_confirmed)
+
+
+def _session(tab: TabSession, request: ChatRequest) -> ChatSession:
+    """The session lasts for one command, so the tab's next user inherits nothing from it."""
+    session = ChatSession(tab.chat, Mode.PAGE)
+    session.user = request.user
+    return session
+
+
+def _answer(session: ChatSession, result: Result, *, is_confirmed: bool) -> dict[str, Any]:
+    if question := session.question:
+        if not is_confirmed:
+            return {"question": question.text}
+        result = question.take_answer(YES[0]) or result
+    if isinstance(result, RenewedCode):
+        return {"renewed": {"user": result.user, "code": result.code}}
     return {**data_of(result), "table": table_of(result) or None}
 
 

@@ -207,7 +207,7 @@ def _read_page(tab: TabSession, request: HistoryRequest, bounds: JsonObject) -> 
     page = tab.chat.background.ask("history", **conversation_fields, **bounds, limit=PAGE_MESSAGES)
     translated_rows = map(with_translated_note, page["messages"])
     rows = [read_history_row(row.get("dst", request.place), row, direct=is_direct) for row in translated_rows]
-    identity: JsonObject = {key: page[key] for key in ("created", "removed", "renamed") if key in page}
+    identity: JsonObject = {key: page[key] for key in ("created", "creator", "removed", "renamed") if key in page}
     return {"messages": [message_data(row, request.user) for row in rows], "more": page["more"], **identity}
 
 
@@ -250,7 +250,7 @@ class ChannelRequest(ChatRequest):
     """Create or change a channel. `text` is the topic, or the new name."""
 
     channel: Name
-    change: Literal["create", "topic", "rename", "remove"]
+    change: Literal["create", "topic", "rename"]
     text: str = ""
 
 
@@ -258,7 +258,7 @@ def change_channel(tab: TabSession, request: ChannelRequest) -> JsonObject:
     if request.change == "create":
         reply = tab.chat.create_channel(request.channel, "" if request.channel == HOME_CHANNEL else request.user)
     else:
-        change_fields = {request.change: True if request.change == "remove" else request.text}
+        change_fields = {request.change: request.text}
         reply = tab.chat.ask("change_channel", user=request.user, channel=request.channel, **change_fields)
     return {"channel": reply["channel"]}
 
@@ -327,7 +327,10 @@ def list_readings(tab: TabSession, request: ReadingsRequest) -> JsonObject:
 
 
 class ModerationRequest(ChatRequest):
-    """A moderation action (see `wire.services.Moderate`). Its argument is either a user (`whom`) or a number."""
+    """A moderation action (see `wire.services.Moderate`). Its argument is either a user (`whom`) or a number.
+
+    For an action that can't be undone, the browser sends a `commands.ClassCommandRequest` instead.
+    """
 
     action: str
     whom: str = ""
@@ -335,8 +338,6 @@ class ModerationRequest(ChatRequest):
 
 
 def moderate(tab: TabSession, request: ModerationRequest) -> JsonObject:
-    if request.action == "code":
-        return {"name_code": tab.chat.renew_code(request.whom)}
     reply = tab.chat.moderate(request.action, user=request.whom, number=request.amount)
     known_keys = ("machine", "user", "name_muted", "affected", "more_affected", "admitted")
     return {"machine": ""} | {key: reply[key] for key in known_keys if key in reply}

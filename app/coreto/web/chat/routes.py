@@ -34,6 +34,8 @@ from coreto.wire.name_codes import new_code
 PATH_CACHE_SECONDS = 2.0
 """A message's path is read from the journal at most once in this many seconds; a server may get the entry later."""
 PATH_CACHE_SIZE = 64
+CLASS_COMMAND_BYTES_MAX = 3_000_000
+"""Maximum size of a request that carries the 200 latest messages on the teacher's screen, however long."""
 RequestType = TypeVar("RequestType", bound=ChatRequest)
 
 
@@ -79,7 +81,10 @@ class ChatRoutes(ServerPart):
         yield self._route("mark", "write", requests.MarkRequest, self._mark)
         yield self._route("channel", "write", requests.ChannelRequest, self._change_channel)
         yield self._route("moderate", "write", requests.ModerationRequest, self._moderate, "teach")
-        yield self._route("command", "write", commands.UserCommandRequest, commands.run_as_user)
+        yield self._route("command", "write", commands.UserCommandRequest, self._then_poll(commands.run_as_user))
+        yield self._route("delete", "write", commands.DeleteRequest, self._then_poll(commands.run_delete_command))
+        class_route = self._route("class", "write", commands.ClassCommandRequest, self._run_class_command, "teach")
+        yield class_route._replace(bytes_max=CLASS_COMMAND_BYTES_MAX)
         yield Route("POST", "/chat/split", "chat", _split_input)
         yield Route("POST", "/chat/code", "chat", _new_code)
         yield Route("POST", "/chat/commands", "chat", _list_commands)
@@ -177,7 +182,24 @@ class ChatRoutes(ServerPart):
     def _moderate(self, tab: TabSession, request: requests.ModerationRequest) -> JsonObject:
         answer = requests.moderate(tab, request)
         self.shared_state.poll_soon()
-        if request.action in ("code", "confirm", "admit"):  # a tab with the old code must notice
+        if request.action in ("confirm", "admit"):  # a tab with the old code must notice
+            self._notify_tabs({"names": True})
+        return answer
+
+    def _then_poll(
+        self, run: Callable[[TabSession, RequestType], JsonObject]
+    ) -> Callable[[TabSession, RequestType], JsonObject]:
+        def run_and_poll(tab: TabSession, request: RequestType) -> JsonObject:
+            answer = run(tab, request)
+            self.shared_state.poll_soon()
+            return answer
+
+        return run_and_poll
+
+    def _run_class_command(self, tab: TabSession, request: commands.ClassCommandRequest) -> JsonObject:
+        answer = commands.run_class_command(tab, request)
+        self.shared_state.poll_soon()
+        if "question" not in answer:  # a name may have a new code, which a tab with the old one must notice
             self._notify_tabs({"names": True})
         return answer
 

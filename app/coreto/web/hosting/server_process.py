@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -87,14 +87,15 @@ def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
         chat_routes.shared_state.poll_soon()
 
     events = _EventSource(requests, answers, feed, on_change=check_again)
+    classroom = Classroom(folder)
     server = PageServer(
         feed,
         setup.keys,
         TabPrompts(connect, control),
-        parts=[chat_routes, Classroom(folder), SocketSandbox()],
+        parts=[chat_routes, classroom, SocketSandbox()],
         host_names=setup.names,
         folder=folder,
-        refresh=lambda: events.refresh(is_shared=bool(server.phone)),
+        refresh=lambda: events.refresh(is_shared=bool(server.phone), unsaved_votes=classroom.unsaved_votes),
         on_first_teacher=lambda: bots.start(server),
         report_error=events.errors.append,
     )
@@ -163,11 +164,11 @@ class _EventSource:
         self.ended = threading.Event()
         """Set when the cluster's process has closed the pipes."""
 
-    def refresh(self, *, is_shared: bool = False) -> None:
-        """Pass the new events to the feed. `is_shared`: whether phones can reach the web interface."""
+    def refresh(self, *, is_shared: bool = False, unsaved_votes: Sequence[str] = ()) -> None:
+        """Pass the new events to the feed. `Fetch` explains the arguments."""
         errors = [self.errors.popleft() for _ in range(len(self.errors))]
         with suppress(OSError):
-            write_line(self._requests, Fetch(self._feed.is_read, is_shared, errors))
+            write_line(self._requests, Fetch(self._feed.is_read, is_shared, errors, unsaved_votes))
         if not (line := self._answers.readline()):
             self.ended.set()
             return

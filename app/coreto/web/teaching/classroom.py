@@ -216,6 +216,10 @@ class _Presentation:
     def has_votes(self) -> bool:
         return any(votes.most_from_one for votes in self.votes.values())
 
+    @property
+    def has_unsaved_votes(self) -> bool:
+        return not all(votes.is_saved for votes in self.votes.values())
+
 
 class Classroom(ServerPart):
     """The routes that list and present lessons, and count votes. Used only in the event loop."""
@@ -234,6 +238,8 @@ class Classroom(ServerPart):
         """What phones get: neither the votes of others, nor the answer before its time."""
         self._plan_key = secrets.token_urlsafe()
         """In the links to the plans. Unlike the teacher's key, it does no harm in an address bar on the projector."""
+        self.unsaved_votes: tuple[str, ...] = ()
+        """The lessons with votes that the teacher hasn't saved. Replaced as a whole, so any thread may read it."""
 
     def routes(self) -> Iterator[Route]:
         yield Route("GET", "/cards", "watch", self._list_lessons)
@@ -411,11 +417,18 @@ class Classroom(ServerPart):
         presented_lesson = replace(
             lesson, cards=tuple(presentation.card(index, lang) for index in range(len(lesson.cards)))
         )
+        for votes in presentation.votes.values():
+            votes.is_saved = True
+        self._note_unsaved_votes()
         with speaking(lang):
             return Content(votes_csv(presented_lesson, presentation.votes, lang).encode(), "text/csv")
 
+    def _note_unsaved_votes(self) -> None:
+        self.unsaved_votes = tuple(name for name, given in self._presentations.items() if given.has_unsaved_votes)
+
     def _publish(self) -> None:
         """Compute what the projector and the phones get for the current card."""
+        self._note_unsaved_votes()
         current = self._current
         index = current.card
         self._projector_data = self._remote_screen_data = self._phone_poll = None

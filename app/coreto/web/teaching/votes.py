@@ -38,6 +38,8 @@ class Votes:
         """The vote of each voter; the latest vote is last."""
         self.is_closed = False
         """Whether the card's experiment has started, so that a voter could see its outcome."""
+        self.is_saved = True
+        """Whether the teacher has downloaded the votes as they are now."""
 
     def cast(self, voter: str, address: str, choice: int) -> bool:
         """Count a vote, instead of the voter's earlier one. Return False if there is no room for it."""
@@ -52,6 +54,7 @@ class Votes:
                 busiest_voters = [name for name, vote in self._votes.items() if vote.address == busiest_address]
                 del self._votes[busiest_voters[-1]]
         self._votes[voter] = _Vote(address, choice)
+        self.is_saved = False
         return True
 
     def counts(self, choice_count: int, *, is_one_each: bool) -> list[int]:

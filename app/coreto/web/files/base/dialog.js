@@ -10,7 +10,12 @@ export function Dialog({ title, closeLabel, onClose, children, look = "" }) {
     dialog?.showModal();
     return () => void setTimeout(() => document.activeElement === document.body && focused?.focus());
   }, []);
-  useLayoutEffect(() => void (ref.current?.contains(document.activeElement) || ref.current?.querySelector("button")?.focus()), [title]);
+  // A dialog that is for typing marks its field with `data-first`. Otherwise the focus must not stay on a part that is gone.
+  useLayoutEffect(() => {
+    const field = /** @type {HTMLElement | null | undefined} */ (ref.current?.querySelector("[data-first=true]"));
+    if (field) field.focus();
+    else if (!ref.current?.contains(document.activeElement)) ref.current?.querySelector("button")?.focus();
+  }, [title]);
   // The keys of the page, such as the one that kills a server, must not work from here.
   const keepKey = (/** @type {Event} */ event) => event.stopPropagation();
   return html`<dialog class="dialog ${look}" ref=${ref} aria-label=${title} onClose=${onClose} onKeyDown=${keepKey}

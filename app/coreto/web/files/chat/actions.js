@@ -1,7 +1,7 @@
 // What a touch or a command does, besides writing and opening.
 
 import { remember } from "../base/preferences.js";
-import { chatTexts, sentenceOf } from "../texts/chat.js";
+import { chatTexts } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
 import { cursorOf, isDirect } from "./stretch.js";
 import { EVERYTHING, HOME } from "./talk.js";
@@ -59,19 +59,12 @@ export async function markRead(talk, place = "") {
   await talk.sync();
 }
 
-/** @param {Talk} talk @param {string} channel @param {"topic" | "rename" | "remove"} change */
+/** @param {Talk} talk @param {string} channel @param {"topic" | "rename"} change */
 export async function changeChannel(talk, channel, change, text = "") {
   if (isDirect(channel)) return talk.change({ notice: chatTexts().notChannel });
   if ((await talk.attempt("channel", { channel, change, text })).error) return;
   talk.change({ sheet: null });
-  if (change !== "remove") return;
-  if (channel === talk.place) talk.close(chatTexts().removed(channel));
-  await talk.sync();
 }
-
-/** Ask before a channel is removed. @param {Talk} talk @param {string} channel */
-export const confirmRemoval = (talk, channel) =>
-  talk.change({ sheet: { kind: "confirm", question: chatTexts().reallyRemove(channel), act: () => changeChannel(talk, channel, "remove") } });
 
 /** Hide somebody's messages in this browser, or show them again. @param {Talk} talk @param {string} user */
 export function toggleIgnored(talk, user) {
@@ -108,7 +101,7 @@ export async function save(talk) {
   while (more && count < SAVED_MAX) {
     /** @type {import("./types.js").Page & import("./types.js").Failure} */
     const page = await talk.ask("history", { place, before });
-    if (page.error) return talk.change({ notice: sentenceOf(page) });
+    if (page.error) return talk.report(page);
     pages.unshift(page.messages.map(({ time, user, text }) => `${new Date(time * 1000).toJSON()} ${user}: ${text.replaceAll("\n", "\n    ")}\n`));
     [before, more, count] = [page.more ? cursorOf(page.messages[0]) : null, page.more, count + page.messages.length];
     talk.change({ notice: chatTexts().saved(count, more) });

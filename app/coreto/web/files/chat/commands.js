@@ -3,7 +3,8 @@
 import { countLabels } from "../base/counts.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
-import { changeChannel, confirmRemoval, find, join, leave, markRead, moderate, toggleIgnored } from "./actions.js";
+import { changeChannel, find, join, leave, markRead, toggleIgnored } from "./actions.js";
+import { keepCode } from "./codes.js";
 import { switchUser } from "./logout.js";
 import { folded } from "./rows.js";
 import { isDirect } from "./stretch.js";
@@ -12,6 +13,7 @@ import { isDirect } from "./stretch.js";
 /** @typedef {import("./types.js").Command} Command */
 
 const SUGGESTIONS_MAX = 6;
+const SHOWN_MAX = 200; // the latest messages that a quoted text may mean, as at the prompt
 const CHOOSING = ["join", "channel", "history", "leave", "login"]; // commands that may change the open conversation
 const NEEDS_CONVERSATION = ["", "me", "history", "leave", "topic", "rename"]; // unless they name one
 const BEGINS_WITH_PERSON = /^\/\S+\s+@\S+\s+\S/; // such as `/history @Bia Souza`
@@ -70,7 +72,7 @@ const IN_BROWSER = {
   read: (talk, { place }) => markRead(talk, place),
   topic: (talk, { text }, place) => (text ? changeChannel(talk, place, "topic", text) : show(talk, { kind: "menu" })),
   rename: (talk, { name }, place) => changeChannel(talk, place, "rename", name),
-  delete: (talk, { channel }) => confirmRemoval(talk, channel),
+  class: (talk, { decision }) => runClassCommand(talk, decision),
   search: (talk, { text }) => show(talk, { kind: "search", text }),
   ignore: (talk, { user }) => (user ? toggleIgnored(talk, user) : show(talk, { kind: "people" })),
   help: (talk, { command }) => showHelp(talk, command),
@@ -88,7 +90,8 @@ async function writeElsewhere(talk, place, text) {
   const { user } = talk;
   const answer = await talk.write(place, text);
   if (talk.user !== user || place === talk.place) return;
-  talk.change({ notice: answer.error ? sentenceOf(answer) : chatTexts().sentTo(place) });
+  if (answer.error) talk.report(answer);
+  else talk.change({ notice: chatTexts().sentTo(place) });
 }
 
 /**
@@ -117,7 +120,7 @@ export async function runLine(talk, place, line, waits = false, touches = talk.i
     const startsDoubt = parsed.error && (parsed.is_unknown_command ?? true); // without an answer, nobody knows what the line was
     if (startsDoubt && !isOverridden()) talk.change({ doubt: {} });
     if (wasChoice && !isOverridden()) talk.close(notice);
-    else talk.change({ notice });
+    else talk.report(parsed.error ? parsed : spaced);
     return false;
   }
   const given = await withExistingName(talk, command, parsed.arguments);
@@ -133,7 +136,7 @@ export async function runLine(talk, place, line, waits = false, touches = talk.i
   /** @type {any} */
   let outcome;
   if (Object.hasOwn(IN_BROWSER, command)) outcome = IN_BROWSER[command](talk, given, place);
-  else if (!isAboutShown(talk, command, given)) outcome = runAtPrompt(talk, line, isChat ? place : "");
+  else if (!isAboutShown(talk, command, given)) outcome = isChat ? runCommand(talk, "command", { line, place }) : runAtPrompt(talk, line);
   if (typedSince) talk.drafts.restore(talk.draftKey, typedSince);
   if (waits || CHOOSING.includes(command)) outcome = await outcome;
   return !waits || (outcome !== false && !outcome?.error);
@@ -171,27 +174,72 @@ async function runReading(talk, place, { readings, is_certain: isCertain }) {
   return true;
 }
 
-/** Carry out a command that names a message on this screen, if it is one. @param {Talk} talk @param {string} command @param {Record<string, string>} given */
-function isAboutShown(talk, command, { topic = "", decision = "" }) {
-  const isLast = command === "why" && ["last", "ultima"].includes(folded(topic));
-  const words = (command === "why" ? /^["“„](.*?)["”]?$/.exec(topic) : /^(?:hide|esconder|mute-author|silenciar-autor) +(?!@)["“„]?(.*?)["”]?$/i.exec(decision))?.[1];
-  if (!isLast && !words) return false;
-  const message = talk.stretch.messages.findLast((one) => (words ? !talk.hidden.has(one) && folded(one.text).includes(folded(words)) : one.user === talk.user));
-  if (!message) talk.change({ notice: chatTexts().notShown });
-  else if (command === "why") show(talk, { kind: "journey", message });
-  else moderate(talk, /^(hide|esconder)/i.test(decision) ? "hide" : "mute_author", { amount: message.index });
+/** Carry out a `/why` that names a message on this screen, if it is one. @param {Talk} talk @param {string} command @param {Record<string, string>} given */
+function isAboutShown(talk, command, { topic = "" }) {
+  const isLast = ["last", "ultima"].includes(folded(topic));
+  const words = /^["“„](.*?)["”]?$/.exec(topic)?.[1];
+  if (command !== "why" || (!isLast && !words)) return false;
+  const message = words ? bestFit(readable(talk), folded(words)) : talk.stretch.messages.findLast((one) => one.user === talk.user);
+  if (message) show(talk, { kind: "journey", message });
+  else talk.change({ notice: chatTexts().notShown });
   return true;
 }
 
-/** A chat command needs the user and the open conversation, `place`. @param {Talk} talk @param {string} line */
-async function runAtPrompt(talk, line, place = "") {
+/** @param {Talk} talk */
+const readable = (talk) => talk.stretch.messages.filter((one) => !talk.hidden.has(one) && !talk.ignored.includes(one.user));
+
+/** As at the prompt, whole words win. @param {import("./types.js").Message[]} messages @param {string} wanted */
+function bestFit(messages, wanted) {
+  const spaced = (/** @type {string} */ text) => ` ${text.replace(/[^\p{L}\p{N}]+/gu, " ").trim()} `;
+  const containing = messages.filter(({ text }) => folded(text).includes(wanted));
+  const exact = containing.findLast(({ text }) => folded(text) === wanted);
+  return exact ?? containing.findLast(({ text }) => spaced(folded(text)).includes(spaced(wanted))) ?? containing.at(-1);
+}
+
+/** Run `/class`, for a typed line or for a button. @param {Talk} talk @param {import("./types.js").Message[]} messages those that a quoted text may mean */
+export function runClassCommand(talk, decision = "", messages = readable(talk)) {
+  const shown = messages.slice(-SHOWN_MAX).map(({ index, user, text }) => ({ index, user, text }));
+  return runCommand(talk, "class", { decision, shown });
+}
+
+/** @param {Talk} talk @param {string} channel */
+export const deleteChannel = (talk, channel) => runCommand(talk, "delete", { channel });
+
+/** Run a command as the user, and ask its question if it has one. @param {Talk} talk @param {string} route @param {object} request */
+async function runCommand(talk, route, request) {
   const { user } = talk;
-  const answer = await (place ? talk.ask("command", { line, place }) : talk.post("run", { line, lang: language() }));
+  const answer = await talk.ask(route, request);
+  if (talk.user !== user) return false;
+  const { question, renewed } = answer;
+  if (renewed?.user === user) keepCode(user, renewed.code);
+  if (question) show(talk, { kind: "confirm", question, act: () => confirm(talk, route, request) });
+  else if (renewed) show(talk, { kind: "code", ...renewed });
+  else showAnswer(talk, answer);
+  return !answer.error;
+}
+
+/** @param {Talk} talk @param {string} route @param {object} request */
+async function confirm(talk, route, request) {
+  talk.change({ sheet: null }); // so that a double click says yes only once
+  await runCommand(talk, route, { ...request, is_confirmed: true });
+  await talk.sync();
+}
+
+/** @param {Talk} talk @param {string} line */
+async function runAtPrompt(talk, line) {
+  const { user } = talk;
+  const answer = await talk.post("run", { line, lang: language() });
   if (talk.user !== user) return false;
   if (answer.confirm) show(talk, { kind: "confirm", question: answer.done, act: () => runAtPrompt(talk, answer.confirm) });
-  else if (answer.table) show(talk, { kind: "table", table: answer.table });
-  else talk.change({ sheet: talk.sheet?.kind === "confirm" ? null : talk.sheet, notice: answer.error ? sentenceOf(answer) : answer.done });
+  else showAnswer(talk, answer);
   return !answer.error;
+}
+
+/** @param {Talk} talk @param {import("./types.js").Failure & { done: string, table?: import("./types.js").Table }} answer */
+function showAnswer(talk, answer) {
+  if (answer.table) show(talk, { kind: "table", table: answer.table });
+  else talk.change({ sheet: talk.sheet?.kind === "confirm" ? null : talk.sheet, notice: answer.done ?? "" });
+  if (answer.error) talk.report(answer);
 }
 
 /**

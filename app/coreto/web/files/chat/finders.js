@@ -1,7 +1,8 @@
 // Finding a channel, a person or a message.
 
+import { hasTouchScreen } from "../base/preferences.js";
 import { html, useEffect, useState } from "../base/view.js";
-import { chatTexts, sentenceOf, titleOf } from "../texts/chat.js";
+import { chatTexts, titleOf } from "../texts/chat.js";
 import { find, join, toggleIgnored } from "./actions.js";
 import { AS_TYPED, Ask, topicOf } from "./menus.js";
 import { Name, dayName, minuteOf } from "./messages.js";
@@ -21,8 +22,9 @@ function useFilter(label, act) {
     event.preventDefault();
     if (typed) act(typed);
   };
+  const takesFocus = !hasTouchScreen(); // a phone's keyboard would cover the list
   const field = html`<form class="chat-ask" onSubmit=${submit}><label>${label}
-    <input ...${AS_TYPED} onInput=${(/** @type {{ target: HTMLInputElement }} */ { target }) => setText(target.value)} /></label></form>`;
+    <input data-first=${takesFocus} ...${AS_TYPED} onInput=${(/** @type {{ target: HTMLInputElement }} */ { target }) => setText(target.value)} /></label></form>`;
   /** @param {string[]} names */
   const narrow = (names) => names.filter((name) => folded(name).includes(folded(typed)));
   return { field, typed, narrow };
@@ -55,8 +57,9 @@ export function Channels({ talk }) {
   const { channels } = talk.lobby;
   const { field, typed, narrow } = useFilter(words.findChannel, (name) => talk.touch(() => openOrOffer(talk, name)));
   const matches = narrow(channels);
+  const exists = matches.some((name) => folded(name) === folded(typed));
   return html`${field}${partialNote(matches, talk.lobby.more_channels)}
-    ${typed && !channels.includes(typed) && html`<button class="primary chat-create" onClick=${() => talk.touch(() => create(talk, typed))}>${words.create(typed)}</button>`}
+    ${typed && !exists && html`<button class="primary chat-create" onClick=${() => talk.touch(() => create(talk, typed))}>${words.create(typed)}</button>`}
     ${matches.slice(0, LISTED_MAX).map((name) => html`<button key=${name} class="chat-item" onClick=${() => talk.choose(name)}><bdi>${titleOf(name)}</bdi>
       <bdi class="soft chat-cut">${topicOf(talk, name)}</bdi>${talk.conversations.all.has(name) && html`<span class="end soft">${words.joined}</span>`}</button>`)}`;
 }
@@ -67,7 +70,7 @@ export function People({ talk }) {
   const [{ users = [], more = false }, setNames] = useState(/** @type {{ users?: string[], more?: boolean }} */ ({}));
   useEffect(() => {
     // Not `attempt`, which would erase the result or error of a command pasted after /who.
-    talk.ask("names").then((answer) => (answer.error ? talk.change({ notice: sentenceOf(answer) }) : setNames(answer)));
+    talk.ask("names").then((answer) => (answer.error ? talk.report(answer) : setNames(answer)));
   }, []);
   const { here } = talk.lobby;
   const { field, narrow } = useFilter(words.findPerson, (name) => talk.touch(() => join(talk, `@${name}`)));
@@ -102,7 +105,7 @@ export function Search({ talk, text = "" }) {
   const { channels, more_channels: hasMoreChannels } = talk.lobby;
   const exists = (/** @type {string} */ place) => isDirect(place) || hasMoreChannels || channels.includes(place);
   const shown = Array.isArray(found) && found.filter((one) => exists(one.place) && !talk.hidden.has(one));
-  return html`<${Ask} label=${words.searchFor} button=${words.search} first=${text} act=${search} />
+  return html`<${Ask} label=${words.searchFor} button=${words.search} first=${text} takesFocus act=${search} />
     <p class="soft" role="status">${found === "searching" ? words.loading : shown && (hasOlder ? words.foundNewest : words.found)(shown.length)}</p>
     ${shown && shown.map((one) => html`<button key=${one.index} class="chat-item chat-found" onClick=${() => talk.openAt(one)}>
       <span><${Name} user=${one.user} /> <bdi class="soft">${titleOf(one.place)} · ${dayName(one.time)} ${minuteOf(one.time)}</bdi></span><bdi>${one.text}</bdi></button>`)}`;

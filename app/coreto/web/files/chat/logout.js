@@ -78,6 +78,6 @@ export function followLogouts(talk) {
 /** @param {Talk} talk */
 function forgetUser(talk) {
   talk.leave();
-  talk.outbox.drop(() => true);
+  talk.outbox.keepOnly();
   talk.forgetTyped();
 }

@@ -3,8 +3,8 @@
 import { html } from "../base/view.js";
 import { chatTexts } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
-import { changeChannel, confirmRemoval, leave, markRead, moderate, save, toggleIgnored } from "./actions.js";
-import { showHelp } from "./commands.js";
+import { changeChannel, leave, markRead, moderate, save, toggleIgnored } from "./actions.js";
+import { deleteChannel, runClassCommand, showHelp } from "./commands.js";
 import { Name } from "./messages.js";
 import { isDirect } from "./stretch.js";
 import { HOME } from "./talk.js";
@@ -19,14 +19,14 @@ export const AS_TYPED = { autocapitalize: "none", autocorrect: "autocorrect" in 
 /** @param {string} label @param {() => unknown} act */
 const item = (label, act, look = "") => html`<button class="chat-item ${look}" onClick=${act}>${label}</button>`;
 
-/** A field with its button. @param {{ label: string, button: string, first?: string, act: (text: string) => unknown }} props */
-export function Ask({ label, button, first = "", act }) {
+/** A field with its button. @param {{ label: string, button: string, first?: string, takesFocus?: boolean, act: (text: string) => unknown }} props */
+export function Ask({ label, button, first = "", takesFocus = false, act }) {
   /** @param {SubmitEvent} event */
   const submit = (event) => {
     event.preventDefault();
     act(String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("text")).trim());
   };
-  return html`<form class="chat-ask row" onSubmit=${submit}><label>${label}<input name="text" defaultValue=${first} ...${AS_TYPED} /></label><button>${button}</button></form>`;
+  return html`<form class="chat-ask row" onSubmit=${submit}><label>${label}<input name="text" data-first=${takesFocus} defaultValue=${first} ...${AS_TYPED} /></label><button>${button}</button></form>`;
 }
 
 /** @param {{ talk: Talk }} props */
@@ -50,6 +50,9 @@ export function Menu({ talk }) {
   const words = chatTexts();
   const { place, options } = talk;
   const isChannel = !isDirect(place);
+  const { creator, isLoaded } = talk.stretch;
+  const isOwn = isChannel && (talk.right === "teach" || creator === talk.user);
+  const maySetTopic = isOwn || (isChannel && isLoaded && !creator);
   const isLastHome = place === HOME && ![...talk.conversations.all.keys()].some((other) => other !== HOME && !isDirect(other));
   /** @param {"lamport" | "time" | "bell"} name */
   const option = (name) => html`<label class="chat-item"><input type="checkbox" checked=${options[name]}
@@ -66,20 +69,14 @@ export function Menu({ talk }) {
     ${item(words.commands, () => showHelp(talk))}
     ${!isLastHome && item(isChannel ? words.leave : words.closeChat, () => talk.touch(() => leave(talk, place)))}
     <h3>${words.shown}</h3><${Order} talk=${talk} />${option("lamport")}${option("time")}${option("bell")}
-    ${isChannel && html`<h3>${place === HOME || talk.right === "teach" ? words.thisChannel : words.forCreator}</h3>
+    ${maySetTopic && html`<h3>${words.thisChannel}</h3>
       <${Ask} label=${words.topic} button=${words.set} first=${topicOf(talk, place)} act=${(/** @type {string} */ text) => changeChannel(talk, place, "topic", text)} />`}
-    ${isChannel && place !== HOME && html`<${Ask} label=${words.newName} button=${words.rename} first=${place} act=${(/** @type {string} */ text) => changeChannel(talk, place, "rename", text)} />
-      ${item(words.remove, () => confirmRemoval(talk, place), "bad")}`}`;
+    ${isOwn && place !== HOME && html`<${Ask} label=${words.newName} button=${words.rename} first=${place} act=${(/** @type {string} */ text) => changeChannel(talk, place, "rename", text)} />
+      ${item(words.remove, () => deleteChannel(talk, place), "bad")}`}`;
 }
 
 /** The topic of a channel, unless an ignored user has set it. @param {Talk} talk @param {string} place */
 export const topicOf = ({ lobby: { topics, authors }, ignored }, place) => (Object.hasOwn(topics, place) && !ignored.includes(authors[place]?.user) ? topics[place] : "");
-
-/** @param {Talk} talk @param {import("./types.js").Message} message */
-function confirmHiding(talk, { user, index }) {
-  const act = () => moderate(talk, "hide", { amount: index });
-  talk.change({ sheet: { kind: "confirm", question: chatTexts().reallyHide(user), act } });
-}
 
 /** @param {{ talk: Talk, message: import("./types.js").Message }} props */
 export function MessageMenu({ talk, message }) {
@@ -87,19 +84,17 @@ export function MessageMenu({ talk, message }) {
   const { user, index } = message;
   const [isOther, isTeacher] = [user !== talk.user, talk.right === "teach"];
   const isMuted = talk.lobby.rules.muted?.includes(user);
-  const hideAll = async () => (await moderate(talk, "mute", { whom: user })) && moderate(talk, "hide", { whom: user });
-  /** @param {string} question @param {() => unknown} act */
-  const confirm = (question, act) => () => talk.change({ sheet: { kind: "confirm", question, act } });
+  const hide = () => runClassCommand(talk, 'hide ""', [message]); // an empty text fits any message, and there is only this one
   return html`<p class="chat-quote"><${Name} user=${user} /> <bdi>${talk.hidden.mask(message).text}</bdi></p>
     ${item(words.journey.show, () => talk.change({ sheet: { kind: "journey", message } }))}
     ${isOther && item(words.reply(user), () => begin(talk, `@${user} `))}
     ${isOther && !isDirect(talk.place) && item(words.writeDirectly(user), () => talk.choose(`@${user}`))}
     ${isOther && item(words.ignore(user), () => toggleIgnored(talk, user))}
     ${isTeacher && html`<h3>${words.teacher}</h3>`}
-    ${isTeacher && !talk.hidden.has(message) && item(words.hide, () => confirmHiding(talk, message), "bad")}
+    ${isTeacher && !talk.hidden.has(message) && item(words.hide, hide, "bad")}
     ${isTeacher && isMuted && item(words.unmute(user), () => moderate(talk, "unmute", { whom: user }))}
     ${isTeacher && !isMuted && !message.by_teacher && item(nameTexts().muteAuthor, () => moderate(talk, "mute_author", { amount: index }), "bad")}
-    ${isTeacher && isOther && item(words.hideAll(user), confirm(words.reallyHideAll(user), hideAll), "bad")}`;
+    ${isTeacher && isOther && item(words.hideAll(user), () => runClassCommand(talk, `hide @${user}`), "bad")}`;
 }
 
 /** @param {{ talk: Talk }} props */

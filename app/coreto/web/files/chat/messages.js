@@ -7,6 +7,7 @@ import { html, useLayoutEffect, useRef, useState } from "../base/view.js";
 import { language, timeOfDay } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
+import { isCommand } from "./commands.js";
 import { dayOf, rowsOf } from "./rows.js";
 import { HOME } from "./talk.js";
 import { beginningOf, isLong, partsOf } from "./text-parts.js";
@@ -83,8 +84,9 @@ function notShown(talk, unsent) {
   const isWarning = failure.rule?.startsWith("receiver_");
   const again = () => talk.outbox.send(Object.assign(unsent, isWarning && { isConfirmed: true }));
   const edit = () => {
-    talk.drafts.set(talk.draftKey, [talk.drafts.get(talk.draftKey), unsent.text].filter(Boolean).join("\n"));
-    discard();
+    const typed = isCommand(unsent.text) && !unsent.text.includes("\n") ? `/${unsent.text}` : unsent.text; // it must stay a message
+    talk.drafts.set(talk.draftKey, [talk.drafts.get(talk.draftKey), typed].filter(Boolean).join("\n"));
+    talk.outbox.withdraw(unsent);
   };
   return html`<li key=${unsent.id} class="chat-said chat-unsent ${state}">
     <div class="row"><${Name} user=${unsent.user} /><time class="soft">${minuteOf(unsent.time)}</time></div>
@@ -219,7 +221,7 @@ export function Messages({ talk }) {
     look(talk, list);
   };
   const messages = shownOf(talk);
-  const rows = rowsOf({ messages, hasOlder: stretch.hasOlder && !stretch.hasReachedLimit && messages.length > 0, hasNewer: stretch.hasNewer }, talk.unsent.filter((one) => one.place === place), { user, ignored, readUntil, byClock: talk.options.byClock });
+  const rows = rowsOf({ messages, hasOlder: stretch.hasOlder && !stretch.hasReachedLimit && messages.length > 0, hasNewer: stretch.hasNewer }, talk.unsent.filter((one) => one.place === place), { user, ignored, readUntil, byClock: talk.options.byClock, counted: talk.conversations.all.get(place) });
   const indexes = rows.flatMap((row) => (row.kind === "message" ? [row.message.index] : []));
   const current = indexes.includes(focused) ? focused : indexes.at(-1);
   /** @param {{ target: HTMLElement }} event */
@@ -232,6 +234,6 @@ export function Messages({ talk }) {
       ${!rows.length && html`<p class="chat-empty soft">${stretch.isLoaded ? whyEmpty : words.loading}</p>`}
       <ol onKeyDown=${moveFocus} onfocusin=${onFocus}>${rows.map((row) => rowView(talk, row, current))}</ol>
     </div>
-    ${(!stretch.follows || stretch.skipsUnread || pinOf(talk)?.isLast) && html`<button class="primary chat-to-end" onClick=${() => talk.goToEnd()}>↓ ${waiting ? words.unread(countLabels(talk.conversations.all.get(place)).unread) : words.toEnd}</button>`}
+    ${(!stretch.follows || stretch.skipsUnread || pinOf(talk)?.isLast) && html`<button class="primary chat-to-end" onClick=${() => talk.goToEnd()}>↓ ${waiting ? words.stillUnread(countLabels(talk.conversations.all.get(place)).unread) : words.toEnd}</button>`}
   </div>`;
 }

@@ -4,10 +4,10 @@ import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { hasTouchScreen } from "../base/preferences.js";
 import { html, useEffect, useRef, useState } from "../base/view.js";
 import { language } from "../texts/catalogue.js";
-import { chatTexts, sentenceOf } from "../texts/chat.js";
+import { chatTexts } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
-import { moderate } from "./actions.js";
 import { codeOf, keepCode } from "./codes.js";
+import { runClassCommand } from "./commands.js";
 import { AS_TYPED, Ask } from "./menus.js";
 import { Name } from "./messages.js";
 import { AskTeacher, NameRequests } from "./name-requests.js";
@@ -27,8 +27,12 @@ export function Login({ talk, notice }) {
   const [isWaiting, setWaiting] = useState(false);
   const [isAtLimit, setAtLimit] = useState(false);
   const codeField = useRef(/** @type {HTMLInputElement | null} */ (null));
-  const name = typedName.trim().replace(/^@/, "");
+  const nameField = useRef(/** @type {HTMLInputElement | null} */ (null));
+  const exactName = typedName.trim().replace(/^@/, "");
+  // A doubled space can't be seen on the screen, so it is a slip unless such a name is protected.
+  const name = talk.lobby.protected.includes(exactName) ? exactName : exactName.replace(/\s+/g, " ");
   const needsCode = talk.refused.needsCode && talk.refused.user === name;
+  useEffect(() => void (talk.isOnCard || nameField.current?.focus()), []); // beside a card, the keys stay with the lesson
   useEffect(() => codeField.current?.focus(), [needsCode]);
   /** @param {boolean} protect */
   const enter = async (protect) => {
@@ -55,7 +59,7 @@ export function Login({ talk, notice }) {
     <input type="checkbox" checked=${isTicked} onChange=${() => setTicked(!isTicked)} />${texts.protect}</label>`;
   return html`<form class="chat-login" onSubmit=${submit}>
     <div class="chat-ask row">
-      <label>${loginTexts.name}<input name="user" defaultValue=${typedName} onInput=${onInput} enterkeyhint="go" ...${AS_TYPED} /></label>
+      <label>${loginTexts.name}<input name="user" ref=${nameField} defaultValue=${typedName} onInput=${onInput} enterkeyhint="go" ...${AS_TYPED} /></label>
       <button class="primary">${isWaiting ? loginTexts.loading : loginTexts.enter}</button></div>
     ${needsCode ? code : mayProtect && protectCheckbox}${notice}
     ${isAtLimit ? wayOut : help}
@@ -63,11 +67,13 @@ export function Login({ talk, notice }) {
   </form>`;
 }
 
-/** A code, with the two ways to keep it. @param {{ user: string, code: string }} props */
-function CodeToKeep({ user, code }) {
+/** A code, with the two ways to keep it. @param {{ user: string, code: string, takesFocus?: boolean }} props */
+function CodeToKeep({ user, code, takesFocus = false }) {
   const texts = nameTexts();
   const codeElement = useRef(/** @type {HTMLElement | null} */ (null));
   const [progress, setProgress] = useState({ isCopied: false, isOffered: false });
+  const copyButton = useRef(/** @type {HTMLElement | null} */ (null));
+  useEffect(() => void (takesFocus && copyButton.current?.focus()), []);
   const copy = () => {
     // `navigator.clipboard` needs HTTPS.
     getSelection()?.selectAllChildren(/** @type {HTMLElement} */ (codeElement.current));
@@ -83,20 +89,20 @@ function CodeToKeep({ user, code }) {
     <input class="unseen" tabindex="-1" aria-hidden="true" name="password" type="password" autocomplete="new-password" value=${code} />
     <button>${texts.save}</button></form>`;
   return html`<p class="chat-code" ref=${codeElement}>${code}</p>
-    <div class="row chat-wrap"><button onClick=${copy}>${progress.isCopied ? texts.copied : texts.copy}</button>
+    <div class="row chat-wrap"><button ref=${copyButton} onClick=${copy}>${progress.isCopied ? texts.copied : texts.copy}</button>
       ${progress.isOffered ? html`<span class="soft">${texts.notOffered}</span>` : form}</div>`;
 }
 
 /** Shows a new code once. @param {{ talk: Talk }} props */
 export const FreshCode = ({ talk }) => html`<div class="chat-fresh">
   <p class="row"><span>${nameTexts().keepIt}${talk.lobby.admitted.includes(talk.user) && ` ${nameTexts().earlierMessages}`}</span>
-    <button class="chat-plain end" aria-label=${nameTexts().hideCode} onClick=${() => talk.change({ freshCode: "" })}>✕</button></p>
+    <button class="chat-plain end" aria-label=${nameTexts().hideCode} onClick=${() => talk.change({ freshCode: "", wantsFocus: !hasTouchScreen() })}>✕</button></p>
   <${CodeToKeep} user=${talk.user} code=${talk.freshCode} /></div>`;
 
 /** A code that is in the document only after a touch. @param {{ talk: Talk, code: string, user?: string }} props */
 function HiddenCode({ talk, code, user = talk.user }) {
   const [isShown, setShown] = useState(false);
-  if (isShown) return html`<${CodeToKeep} user=${user} code=${code} />`;
+  if (isShown) return html`<${CodeToKeep} user=${user} code=${code} takesFocus />`;
   return html`${talk.right !== "chat" && html`<p class="warn">${nameTexts().projector}</p>`}
     <button onClick=${() => setShown(true)}>${nameTexts().show}</button>`;
 }
@@ -105,7 +111,7 @@ function HiddenCode({ talk, code, user = talk.user }) {
 async function restoreEarlierCode(talk, code) {
   const { user } = talk;
   const answer = await talk.post("chat/enter", { lang: language(), user, name_code: code, protect: true });
-  if (answer.error) return talk.change({ notice: sentenceOf(answer) });
+  if (answer.error) return talk.report(answer);
   keepCode(user, code);
   talk.change({ sheet: null, notice: "", freshCode: "" });
   await talk.sync();
@@ -134,28 +140,18 @@ export const LogOut = ({ talk }) => html`<p>${nameTexts().forgets}</p>
 export const NewCode = ({ talk, user, code }) =>
   html`<p>${nameTexts().renewed(user)}</p><${HiddenCode} talk=${talk} user=${user} code=${code} />`;
 
-/** @param {Talk} talk @param {string} user */
-async function renewCode(talk, user) {
-  const { name_code: code } = await talk.attempt("moderate", { action: "code", whom: user });
-  if (!code) return;
-  if (user === talk.user) keepCode(user, code);
-  talk.change({ sheet: { kind: "code", user, code } });
-}
-
 /** The teacher's list. @param {{ talk: Talk }} props */
 export function ProtectedNames({ talk }) {
   const texts = nameTexts();
-  /** @param {string} question @param {() => unknown} act */
-  const confirm = (question, act) => () => talk.change({ sheet: { kind: "confirm", question, act } });
   /** @param {string} user */
   const row = (
     user,
   ) => html`<div key=${user} class="row chat-wrap" role="group" aria-label=${user}><${Name} user=${user} />
-    <button class="end" onClick=${confirm(texts.reallyRenew(user), () => renewCode(talk, user))}>${texts.renew}</button>
-    <button onClick=${confirm(texts.reallyFree(user), () => moderate(talk, "free", { whom: user }))}>${texts.free}</button></div>`;
+    <button class="end" onClick=${() => runClassCommand(talk, `code @${user}`)}>${texts.renew}</button>
+    <button onClick=${() => runClassCommand(talk, `free @${user}`)}>${texts.free}</button></div>`;
   if (!talk.lobby.protected.length) return html`<p class="soft">${texts.none}</p>`;
   return html`<${NameRequests} talk=${talk} />${talk.lobby.protected.map(row)}
-    <button onClick=${confirm(texts.reallyFreeAll, () => moderate(talk, "free_all"))}>${texts.freeAll}</button>`;
+    <button onClick=${() => runClassCommand(talk, "free-all")}>${texts.freeAll}</button>`;
 }
 
 /**

@@ -34,6 +34,8 @@ export class Stretch {
   heldAt = Infinity;
   /** The channel's id, which is the log index of its creation; 0 until a page has come. */
   created = 0;
+  /** Who created the channel; "" if it belongs to everybody. */
+  creator = "";
   /** The users whose messages are kept, but not shown. @type {string[]} */
   ignored = [];
 
@@ -73,8 +75,8 @@ export class Stretch {
   }
 
   /** Take the latest page of the history. @param {Page} page */
-  takeLatest({ messages, more, created = 0 }) {
-    this.created = created;
+  takeLatest({ messages, more, created = 0, creator = "" }) {
+    Object.assign(this, { created, creator });
     const touches = this.last && (!more || messages[0].index <= this.last.index);
     const fits = this.#moves || this.#hasRoomFor(messages.filter((one) => one.index > (this.last?.index ?? 0)));
     if (touches && fits) {
@@ -87,8 +89,8 @@ export class Stretch {
   }
 
   /** Start anew from a page in the middle of the history. @param {Page} page */
-  jumpTo({ messages, more, created = 0 }) {
-    Object.assign(this, { messages, created, hasOlder: true, hasNewer: more, isStale: false, isLoaded: true, follows: false });
+  jumpTo({ messages, more, created = 0, creator = "" }) {
+    Object.assign(this, { messages, created, creator, hasOlder: true, hasNewer: more, isStale: false, isLoaded: true, follows: false });
   }
 
   /** Take the page before the first message. @param {Page} page */

@@ -100,6 +100,8 @@ export class Talk {
   #overloads = 0;
   #syncedAt = -Infinity;
   #isLoading = false;
+  /** The code of the error that `notice` reports, or "". */
+  #noticeCode = "";
 
   /** @param {(path: string, data: object) => Promise<any>} post @param {() => void} draw */
   constructor(post, draw) {
@@ -121,6 +123,7 @@ export class Talk {
 
   /** @param {Partial<Talk>} changes */
   change(changes = {}) {
+    if ("notice" in changes && changes.notice !== this.notice) this.#noticeCode = "";
     Object.assign(this, changes);
     if ("concealed" in changes) keepInTab("wasConcealed", this.concealed && "yes");
     if ("doubt" in changes) keepInTab("doubt", this.doubt ? "yes" : "");
@@ -149,8 +152,15 @@ export class Talk {
   /** Like `ask`, and show an error as the notice. @param {string} name @param {object} data */
   async attempt(name, data = {}) {
     const answer = await this.ask(name, data);
-    this.change({ notice: answer.error ? sentenceOf(answer) : "" });
+    if (answer.error) this.report(answer);
+    else this.change({ notice: "" });
     return answer;
+  }
+
+  /** Show an error as the notice. One about an outage goes away when the servers recover. @param {Failure} failure */
+  report(failure) {
+    this.change({ notice: sentenceOf(failure) });
+    this.#noticeCode = failure.code ?? "";
   }
 
   /** The people whose messages this user does not want to see. @returns {string[]} */
@@ -196,10 +206,11 @@ export class Talk {
     const hadCode = Boolean(codeOf(this.user));
     useCluster(lobby);
     const hasRecovered = lobby.condition !== this.lobby.condition && ["healthy", "degraded"].includes(lobby.condition);
-    const isAboutOutage = OUTAGES.some((code) => sentenceOf({ code }) === this.notice);
+    const isAboutOutage = OUTAGES.includes(this.#noticeCode);
     this.change({ lobby, notice: hasRecovered && isAboutOutage ? "" : this.notice });
     if (isNewCluster && hadCode && !codeOf(this.user)) return this.leave(); // the user hasn't logged in to this class
     if (hasChanged && !lobby.admitted.includes(this.user)) this.#readAgain(); // earlier private messages may be ours now
+    if (lobby.health === "no_majority" && this.user) this.#resumeOffline();
     if (hasChanged) this.sync(); // the servers say whether the name is still ours
   }
 
@@ -264,7 +275,7 @@ export class Talk {
   /** @param {string} former @param {string} place */
   renamed(former, place, author = "") {
     this.conversations.rename(former, place);
-    for (const one of [...this.#recent, ...this.outbox.all]) if (one.place === former) one.place = place;
+    for (const one of [...this.#recent, ...this.outbox.all, ...this.outbox.withdrawn]) if (one.place === former) one.place = place;
     this.drafts.move(former, place);
     if (keptInTab("place") === former) keepInTab("place", place);
     if (this.place === former) this.change({ place, notice: signed(chatTexts().renamed(former, place), author) });
@@ -287,6 +298,7 @@ export class Talk {
     if (hasMajority) await this.storeRead();
     let listed = await this.ask("places", { ignored: this.ignored });
     if (user === this.user && !listed.error) await this.#takePlaces(listed);
+    if (user === this.user && PASSING.includes(listed.code)) this.#resumeOffline();
     if (!this.#hasEntered && hasMajority && !listed.error) {
       listed = await this.#enter(user);
       if (this.#hasEntered) this.sync();
@@ -320,6 +332,15 @@ export class Talk {
     const current = newName || place;
     if (isDirect(current) || this.conversations.all.has(current)) this.#moveTo(current);
     else this.close();
+    if (this.right !== "chat") this.concealDirectChat();
+  }
+
+  /** While the servers can't list the conversations, still show what was typed before the reload. */
+  #resumeOffline() {
+    const place = keptInTab("place");
+    const hasText = this.drafts.conversations.length > 0 || this.unsent.length > 0;
+    if (!this.isStarting || !hasText) return;
+    this.#moveTo(place === CLOSED ? "" : place);
     if (this.right !== "chat") this.concealDirectChat();
   }
 
@@ -413,7 +434,7 @@ export class Talk {
     this.#isEntering = false;
     if (answer.error) {
       if (answer.rule === "name_protected") this.#askAgain(name, answer);
-      this.change({ notice: sentenceOf(answer) });
+      this.report(answer);
       return { ...answer, error: this.notice };
     }
     finishSwitch(answer.user);
@@ -469,7 +490,7 @@ export class Talk {
     keepInTab("author", user || author);
     keepInTab("user", user);
     Object.assign(this, { user, place: "", concealed: "", opening: null, isStarting: true, announced: null, sheet: null, notice: "", freshCode: "" });
-    if (user) this.outbox.drop((one) => one.user !== user);
+    if (user) this.outbox.keepOnly(user);
     this.#forget();
   }
 
@@ -527,8 +548,10 @@ export class Talk {
   /** Send no more text until the user chooses a conversation. What is in the editor stays there. */
   close(notice = "") {
     this.drafts.move(this.draftKey, "");
+    const code = notice === this.notice ? this.#noticeCode : "";
     this.#moveTo("");
     this.change({ notice });
+    this.#noticeCode = code;
   }
 
   /** Keep the open direct chat and its draft off a screen that may be projected. */
@@ -623,8 +646,10 @@ export class Talk {
     const known = [...this.#recent.filter((one) => one.place === place), ...(isOpen ? this.stretch.messages : [])];
     const after = Math.max(0, ...known.map((one) => one.index));
     if (isOpen) this.goToEnd();
-    this.change({ notice: "", readUntil: isOpen ? Infinity : this.readUntil });
-    return this.outbox.add({ user: this.user, place, text, after });
+    const written = { user: this.user, place, text, after };
+    const notice = this.outbox.replacesUncertain(written) ? chatTexts().firstMayAppear : "";
+    this.change({ notice, readUntil: isOpen ? Infinity : this.readUntil });
+    return this.outbox.add(written);
   }
 
   /** @param {import("./types.js").Unsent} unsent @returns {Promise<Failure>} */

@@ -22,6 +22,7 @@ export interface Page {
   has_newer?: boolean;
   /** The id of a channel. */
   created?: number;
+  creator?: string;
 }
 
 export interface Failure {

@@ -5,7 +5,8 @@ import { section } from "./catalogue.js";
 const en = {
   protect: "Protect my name",
   protectShort: "Protect",
-  protectHelp: "Only you can then write under this name and read its direct messages. This device keeps a code for it.",
+  protectHelp:
+    "This device keeps a code for the name. Other students need it to write as you or to read your direct messages; the teacher doesn't. On a shared computer, log out when you leave.",
   unprotected: "Without protection, anybody can use your name and read your direct messages.",
   protectLater: "The teacher can protect it for you later.",
   enterUnprotected: "Enter without protection",
@@ -51,13 +52,7 @@ const en = {
   freeAll: "Free all students' names",
   none: "Nobody has protected a name.",
   /** @param {string} user */
-  reallyRenew: (user) => `Replace ${user}'s code? The old one stops working on every device.`,
-  /** @param {string} user */
   renewed: (user) => `${user} has a new code. Don't show it to anyone else.`,
-  /** @param {string} user */
-  reallyFree: (user) => `Free the name ${user}? Anybody can then take it, but without its private messages.`,
-  reallyFreeAll:
-    "Free all names but yours? Everyone must log in again. Students who have lost their codes lose their private messages.",
   beforeInvitation: "Protect your name first, so that nobody in the class can write as you.",
   notNow: "Invite without protecting",
   teacher: "teacher",
@@ -79,7 +74,7 @@ const pt = {
   protect: "Proteger meu nome",
   protectShort: "Proteger",
   protectHelp:
-    "Assim, só você escreve com este nome e lê as mensagens diretas dele. Este aparelho guarda um código para isso.",
+    "Este aparelho guarda um código para o nome. Sem ele, nenhum colega escreve como você nem lê as suas mensagens diretas; o professor consegue. Em computador compartilhado, saia do chat ao terminar.",
   unprotected: "Sem proteção, qualquer pessoa pode usar o seu nome e ler as suas mensagens diretas.",
   protectLater: "O professor pode protegê-lo para você depois.",
   enterUnprotected: "Entrar sem proteção",
@@ -120,11 +115,7 @@ const pt = {
   free: "Liberar",
   freeAll: "Liberar os nomes de toda a turma",
   none: "Ninguém protegeu um nome.",
-  reallyRenew: (user) => `Trocar o código de ${user}? O antigo deixa de valer em todos os aparelhos.`,
   renewed: (user) => `${user} tem um código novo. Não o mostre a mais ninguém.`,
-  reallyFree: (user) => `Liberar o nome ${user}? Qualquer pessoa poderá ficar com ele, mas sem as mensagens privadas.`,
-  reallyFreeAll:
-    "Liberar todos os nomes, menos o seu? Todos terão de entrar de novo. Quem perdeu o código perde as mensagens privadas.",
   beforeInvitation: "Proteja antes o seu nome, para que ninguém da turma se passe por você.",
   notNow: "Convidar sem proteger",
   teacher: "docente",
