@@ -142,7 +142,7 @@ def test_reads_stay_linearizable_until_the_broker_catches_up_with_the_server(con
                 if port.poll(0):
                     *route, raw = port.recv_multipart()
                     request = msgpack.unpackb(raw)
-                    if request["service"] == "users":
+                    if request["service"] == "users" and request["data"].get("level") != "local":  # not a greeting
                         reads.append((name, request["data"].get("level")))
                     data = {"quorum": True, "server": "s1", "index": 9, "users": [], **listed}
                     port.send_multipart([*route, msgpack.packb({"service": request["service"], "data": data})])

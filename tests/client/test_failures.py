@@ -181,8 +181,7 @@ def test_first_write_that_a_students_server_does_not_answer_is_not_repeated(brok
         route, service, _ = broker.next()
         assert service == "users"
         broker.answer(route, users=[])
-        # A paused cluster of ours is just as silent, so the error still says how to retry safely there.
-        with pytest.raises(TimedOutError, match=r"Retry with `id=.*Coreto's servers then store the message only once"):
+        with pytest.raises(TimedOutError, match="The server is not responding"):
             result.result(SECONDS)
         assert not broker.has_next
 
@@ -305,11 +304,13 @@ def test_broker_on_another_machine_is_not_shown_the_proof(context, monkeypatch):
 def test_client_reclaims_its_user_name_from_another_device_and_retries_the_login(context, broker):
     with ThreadPoolExecutor(1) as executor, Client(INSIDE, context=context) as client:
         result = executor.submit(client.ask, "login", user="ana", name_code="mine")
+        coreto = {"epoch_id": "r1", "entrances": {"cluster": "c"}}
+        broker.answer(broker.next()[0], users=[], **coreto)
         asked = []
         for answer in ({"status": "erro", "code": "refused", "rule": "name_admitted"}, *[{"status": "sucesso"}] * 2):
             route, service, data = broker.next()
             asked.append((service, data["user"], data["name_code"]))
-            broker.answer(route, **answer)
+            broker.answer(route, **answer, **coreto)
         assert result.result(SECONDS)["status"] == "sucesso"
     assert asked == [(service, "ana", "mine") for service in ("login", "protect", "login")]
 

@@ -31,6 +31,8 @@ class World:
     """A proxy, a broker, and the inbox between them."""
 
     def __init__(self, inbox, proxy, broker):
+        inbox.directory.on_server_kind("course")  # so the replies need not look like Coreto's
+        inbox.directory.on_login({"seq": 0})
         self.inbox = inbox
         self.proxy = proxy
         self.broker = broker

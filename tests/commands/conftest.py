@@ -15,6 +15,7 @@ from coreto.client.cluster_checker import CheckResult
 from coreto.client.cluster_state import SurveyedServer
 from coreto.client.conversations import ActiveUser, PlacesState, PlaceState
 from coreto.client.direct_requests import Answer
+from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.client.membership import Members
 from coreto.client.name_codes import Codes
@@ -94,6 +95,8 @@ class FakeChat:
     decisions: list[tuple[str, str | int]] = field(default_factory=list)
     address: str = "tcp://127.0.0.1:5555"
     codes: Codes = field(default_factory=Codes)
+    features: str = "coreto"
+    directory: Directory = field(default_factory=Directory)
 
     def __post_init__(self):
         self.gate.set()
@@ -170,6 +173,13 @@ class FakeChat:
         self._ask()
         self.codes.keep(user, code or new_code())
         return self.codes.of(user)
+
+    def current_cluster(self):
+        self._ask()
+        return self.cluster
+
+    def serve_person(self):
+        pass
 
     def is_protected(self, user):
         return user in self.protected_names()

@@ -23,6 +23,7 @@ from coreto.client.cluster_state import TIMESTAMP_KEY
 from coreto.client.direct_requests import Answer
 from coreto.client.directory import Directory
 from coreto.client.proxy_connection import ProxyProbe
+from coreto.core.client.identity import GREETING, kind_of
 from coreto.core.health.check import BROKER, REFERENCE, ClusterCheck, Memory, Question
 from coreto.core.health.observations import Observations
 from coreto.net import cancellation
@@ -83,6 +84,9 @@ class ClusterChecker:
         """`_offset` and `_reply` are collected for the `CheckResult` of the current check."""
         self._probe: ProxyProbe | None = None
         self._probed_at = -math.inf
+        self.greets_broker = False
+        """Whether the broker may have come back with a student's servers, which must not be asked for their `status`.
+        A question for it then waits for the reply to a greeting."""
 
     def run(
         self, check: ClusterCheck, broker: str, reference: str, has_proxy: Callable[[], bool | None], proxy: str = ""
@@ -125,7 +129,8 @@ class ClusterChecker:
                 # Keep a socket only if no late reply can arrive on it, and this check has used it.
                 if self._unanswered[question] or question not in asked:
                     self._close(question)
-        if check.server_list not in (None, self._directory.latest):
+        is_replaced = self._directory.has_coreto_servers is False
+        if check.server_list not in (None, self._directory.latest) and not is_replaced:
             assert check.server_list is not None
             self._directory.learn(check.server_list, broker)
         return CheckResult(check.observations(), check.memory(), self._offset, self._reply)
@@ -169,14 +174,23 @@ class ClusterChecker:
             except AddressError:  # like a program that does not answer
                 return
             self._sockets[question] = socket
+        if question.target == BROKER and self.greets_broker and not question.is_ping:
+            self._write(question, *GREETING)
+        else:
+            self._write(question, *self._request_for(question))
+
+    def _request_for(self, question: Question) -> tuple[str, dict[str, Any]]:
+        if question.is_ping:
+            return "users", {"level": PING_LEVEL}
         service = "list" if question.target == REFERENCE else "status"
         # Only the coordinator answers a "linear" request, once a majority has confirmed it.
         data: dict[str, Any] = {"level": "linear", SERVER_LIST_KEY: True} if question.is_linear else {}
-        if question.is_ping:
-            data = {"level": PING_LEVEL}
         # A check without sockets from an earlier one, such as the first, also asks each server for its list of servers.
         if question.target not in (BROKER, REFERENCE) and not self._reused:
             data[SERVER_LIST_KEY] = True
+        return service, data
+
+    def _write(self, question: Question, service: str, data: dict[str, Any]) -> None:
         send(self._sockets[question], (DELIMITER, write_request(service, data, 1, time.time(), self._timestamp)))
         if not self._unanswered[question]:
             self._sent_at[question] = time.perf_counter()
@@ -202,6 +216,12 @@ class ClusterChecker:
                 try:
                     _service, data = read_reply(frames[-1])
                 except UndecodableError:
+                    continue
+                if question.target == BROKER:
+                    self._directory.on_server_kind(kind_of(data))
+                answers_greeting = "users" in data and not question.is_ping
+                if answers_greeting and kind_of(data) == "coreto":
+                    self._write(question, *self._request_for(question))
                     continue
                 self._note_answer(question, Answer(data, self._sent_at[question], time.perf_counter()))
                 replies.append((question, data))

@@ -35,7 +35,6 @@ from coreto.net.sockets import Context, Socket
 from coreto.net.worker import Worker
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError
-from coreto.wire.name_codes import NAME_CODE
 from coreto.wire.publication import Publication, read_history_page, read_publication, topic_and_body
 from coreto.wire.timestamps import TimestampKind
 
@@ -279,8 +278,8 @@ class InboxWorker(Worker):
                 if not reader.is_full:  # the inbox repeats an unanswered fetch
                     fetches[fetch, reader.codes.of(fetch.topic)].append(reader)
             reader.due_at = due_at
-        for (fetch, code), readers in fetches.items():
-            self._send_fetch(fetch, code, readers, now)
+        for (fetch, _code), readers in fetches.items():
+            self._send_fetch(fetch, readers, now)
 
     def deadline(self, now: float) -> float:
         deadlines = [reader.due_at for reader in self._readers.values()]
@@ -319,6 +318,7 @@ class InboxWorker(Worker):
 
     def _add_connections(self, now: float) -> None:
         connections = Connections(self._context, self._config, DEFAULTS, self._lamport)
+        connections.spares_course_servers = True
         connections.on_opened = self._wait_on
         connections.on_closing = self._stop_waiting_on
         self._connections.append(connections)
@@ -339,7 +339,7 @@ class InboxWorker(Worker):
             else:
                 reader.inbox.on_publication(publication, now)
 
-    def _send_fetch(self, fetch: Fetch, name_code: str, readers: list[_Reader], now: float) -> None:
+    def _send_fetch(self, fetch: Fetch, readers: list[_Reader], now: float) -> None:
         self._fetch_count += 1
         token = str(self._fetch_count).encode()
         self._pending_fetches[token] = fetch, readers
@@ -349,9 +349,7 @@ class InboxWorker(Worker):
         usable_connections = [connections for connections in self._connections if connections.can_send]
         if not usable_connections:
             return  # the inboxes ask again when there is an endpoint
-        query = fetch.query()
-        if name_code:
-            query[NAME_CODE] = name_code
+        query = readers[0].codes.added_to("history", fetch.query())
         connections = usable_connections[self._fetch_count % len(usable_connections)]  # round robin
         connections.send(token, "history", query, now)
 

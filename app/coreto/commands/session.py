@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING
 
 from coreto.client.chat import NetworkChat
 from coreto.client.conversations import PlacesState
-from coreto.client.course_chat import ChatConnection, CourseChat
 from coreto.client.errors import ClientError, GivenUpError, RefusedError, UnsupportedError, new_cancel_token
 from coreto.commands.chat.active_users import ActiveUsers
 from coreto.commands.chat.ignoring import Scan, scan_latest
@@ -91,8 +90,10 @@ class ChatSession:
     protected by a lock.
     """
 
-    def __init__(self, chat: ChatConnection, mode: Mode = Mode.SCRIPT) -> None:
+    def __init__(self, chat: NetworkChat, mode: Mode = Mode.SCRIPT) -> None:
         self.chat = chat
+        self._features = chat.features
+        """What the servers offered when the subscriptions were made."""
         self.mode = mode
         self.control: ControlClient | None = None
         """The connection for injecting faults; None if the cluster's supervisor cannot be reached."""
@@ -319,9 +320,10 @@ class ChatSession:
         self.is_destination_in_doubt = False
 
     def adapt_to_servers(self) -> None:
-        """After a login, become an ordinary client of the course if its reply came from a student's server."""
-        if isinstance(self.chat, NetworkChat) and self.chat.directory.has_coreto_servers is False:
-            self.chat = CourseChat(self.chat)
+        """Subscribe again if Coreto's servers have replaced a student's, or the other way round."""
+        former_features, self._features = self._features, self.chat.features
+        if former_features not in ("unknown", self._features):
+            self._subscribe_again()
 
     def set_user(self, user: str, *, after: int | None = None) -> None:
         """Set the user of this prompt, and receive their new direct messages.
@@ -459,7 +461,7 @@ class ChatSession:
             return
         if self.chat.has_code(request.user, request.code):
             self.name_dialogue.name_request = None
-            self.chat.codes.keep(request.user, request.code)
+            self.chat.codes.keep(request.user, request.code, self.cluster.cluster)
             self.postponed_login = request.user
             if self.user:
                 self.notices.add(_("The teacher has approved your request: type /login {user}.", user=request.user))
@@ -660,12 +662,14 @@ class ChatSession:
         """Add notices about the changes between two states of the cluster."""
         if former_view.cluster and view.cluster not in ("", former_view.cluster):
             self._subscribe_again()
+        self.adapt_to_servers()
         self.notices.compare(former_view, view, is_reported=is_reported)
         if self.is_teacher and view.state.has_name_requests and not former_view.state.has_name_requests:
             self.notices.add(_("Somebody is asking for a name without its code: type /class requests."))
 
     def _subscribe_again(self) -> None:
-        """Subscribe to the joined conversations again, because the servers now belong to another cluster."""
+        """Subscribe to the joined conversations again, because other servers have taken over the address."""
+        self.name_dialogue.name_request = None  # its code is not meant for them
         self.arrivals.clear()
         self.read_sync.end()  # the new cluster has other log indexes
         self.unread_counts.clear()

@@ -150,7 +150,7 @@ def test_open_requests_are_repeated_immediately_with_the_same_ids_after_a_discon
 
 @pytest.mark.parametrize(
     ("has_coreto_servers", "code", "is_repeated"),
-    [(True, "", True), (None, "", False), (None, "unknown", True), (False, "", False), (False, "unknown", False)],
+    [(True, "", True), (None, "", True), (None, "unknown", True), (False, "", False), (False, "unknown", False)],
 )
 def test_write_is_repeated_only_if_the_servers_deduplicate(has_coreto_servers, code, is_repeated):
     session = Session(str, DEFAULTS, has_coreto_servers=lambda: has_coreto_servers)
@@ -161,9 +161,8 @@ def test_write_is_repeated_only_if_the_servers_deduplicate(has_coreto_servers, c
         session.on_answer(attempt.token, failure(code), NOW)
     session.on_disconnected(NOW)
     session.tick(NOW + DEFAULTS.client_attempt)
-    asks_whose_servers = has_coreto_servers is None and not is_repeated
-    services = ["publish"] * is_repeated + ["users"] * asks_whose_servers + ["login"]
-    assert [attempt.service for attempt in session.take()] == services
+    repeats = [("publish", True)] * is_repeated + [("login", False)]
+    assert [(attempt.service, attempt.is_repeated_write) for attempt in session.take()] == repeats
 
 
 def test_answer_to_a_finished_request_is_ignored(session):

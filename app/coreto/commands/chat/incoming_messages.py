@@ -15,7 +15,7 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
-from coreto.client.course_chat import ChatConnection
+from coreto.client.chat import NetworkChat
 from coreto.client.inbox import ChannelChange, Received
 from coreto.commands.chat.active_users import ActiveUsers
 from coreto.commands.chat.known_names import KnownNames
@@ -33,7 +33,7 @@ from coreto.wire.publication import Publication
 class ReceivingSession(Protocol):
     """The session state that `Arrivals` reads and updates. `ChatSession` documents each member."""
 
-    chat: ChatConnection
+    chat: NetworkChat
     user: str
     open_conversation: str
     closed_conversation: str

@@ -12,7 +12,6 @@ import time
 
 from coreto.client.client import Client
 from coreto.client.conversations import PlacesState
-from coreto.client.course_chat import CourseChat
 from coreto.client.errors import ClientError, RefusedError
 from coreto.commands.chat.unread_counts import UnreadCounts
 
@@ -73,7 +72,7 @@ class ReadPositionSync:
         self._last_action_at = time.monotonic()
 
     def synchronize(
-        self, servers: Client | CourseChat, open_conversation: str, joined: tuple[str, ...], ignored: tuple[str, ...]
+        self, servers: Client, open_conversation: str, joined: tuple[str, ...], ignored: tuple[str, ...]
     ) -> None:
         """Send this prompt's changes, and apply the changes made at other prompts. `open_conversation`: the one on the
         screen. `joined`: the user's conversations at this prompt, the most recent first. `ignored`: the users whose
@@ -105,9 +104,7 @@ class ReadPositionSync:
             self._counted_without = ignored
             self._index = state.index
 
-    def _send_changes(
-        self, servers: Client | CourseChat, user: str, open_conversation: str, joined: tuple[str, ...]
-    ) -> None:
+    def _send_changes(self, servers: Client, user: str, open_conversation: str, joined: tuple[str, ...]) -> None:
         read_positions = self._unread_counts.unstored_positions(open_conversation)
         # True for each conversation that was joined or opened, and False for each that was left.
         join_changes = {conversation: False for conversation in self._joined if conversation not in joined}

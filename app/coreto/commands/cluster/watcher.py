@@ -17,8 +17,8 @@ from math import inf
 
 import msgspec
 
+from coreto.client.chat import NetworkChat
 from coreto.client.cluster_checker import CheckResult
-from coreto.client.course_chat import ChatConnection
 from coreto.client.errors import ClientError, GivenUpError, RefusedError, UnreachableError
 from coreto.commands.cluster.state import ClusterView, view_of
 from coreto.core.health.assess import assess
@@ -38,7 +38,7 @@ restarted meanwhile."""
 class ClusterWatcher:
     """Runs health checks, and keeps the latest cluster state. Thread-safe."""
 
-    def __init__(self, chat: ChatConnection, on_change: Callable[[ClusterView, ClusterView, bool], None]) -> None:
+    def __init__(self, chat: NetworkChat, on_change: Callable[[ClusterView, ClusterView, bool], None]) -> None:
         """`on_change` gets the former view, the new one, and whether a command has just reported the change."""
         self._chat = chat
         self._on_change = on_change

@@ -17,7 +17,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.client.course_chat import ChatConnection
+from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError
 from coreto.commands.errors import FAILURES
 from coreto.commands.interpreter.execute import execute
@@ -67,7 +67,7 @@ class TabPromptError(Exception):
 class TabPrompts:
     """The prompts of all browser tabs; thread-safe."""
 
-    def __init__(self, connect: Callable[[str], ChatConnection], control: ControlClient) -> None:
+    def __init__(self, connect: Callable[[str], NetworkChat], control: ControlClient) -> None:
         """`connect` creates a chat client for a browser. Its argument is the address of the browser's computer, or an
         empty string for the teacher's browser."""
         self._connect = connect
