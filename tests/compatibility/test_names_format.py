@@ -1,7 +1,8 @@
 """Today's program opens the data of commit 4441832d (`server.db` 8), and `server.db` 9 with its protected names.
 
 `kill -9` left both folders. The second is the first, after ana had protected her name and got a private message.
-It was also run by the release 0.4.0 (4b881d99, `server.db` 10), and then with `server.db` 11.
+It was also run by the release 0.4.0 (4b881d99, `server.db` 10), and then with `server.db` 11 and 12. With the
+last, "duda" opened her name, "dudda" was withdrawn, and "eva" was created.
 """
 
 import socket
@@ -23,6 +24,7 @@ def test_old_data_folder_keeps_its_messages_and_protected_user_names(name, code,
     with new_cluster("--data", unpacked(name, tmp_path)) as cluster, Client(cluster.broker) as client:
         assert client.users() == ["ana", "bia", "caio"]
         assert client.protected_names() == (["ana"] if code else [])
+        assert not client.ask("withdraw", user="bia")["withdrawn"]
         client.login("ana", code)
         assert [row.message for row in client.history(channel="geral")] == ["ação ✓", "sem o broker"]
         assert client.channel_topics() == {"geral": "avisos"}
@@ -33,6 +35,14 @@ def test_old_data_folder_keeps_its_messages_and_protected_user_names(name, code,
         assert refusal.value.rule == "muted"
         client.protect("bia")
         assert client.message("ana", "bia", "oi")["private"]
+        assert cluster.end() == 0
+
+
+def test_data_folder_keeps_its_opened_withdrawn_and_unused_names(new_cluster, tmp_path):
+    with new_cluster("--data", unpacked("data-format-12", tmp_path)) as cluster, Client(cluster.broker) as client:
+        assert (client.users(), client.protected_names()) == (["ana", "bia", "caio", "duda", "eva"], ["ana"])
+        assert [row.message for row in client.history(user="duda")] == ["(private message)"]
+        assert client.ask("withdraw", user="eva")["withdrawn"]
         assert cluster.end() == 0
 
 

@@ -42,6 +42,8 @@ SECRET = "nota-secreta-7"
 AS_USER = {
     "login": {},
     "protect": {"name_code": new_code()},
+    "unprotect": {},
+    "withdraw": {},
     "channel": {"channel": "nova"},
     "change_channel": {"channel": "geral", "topic": "falso"},
     "publish": {"channel": "geral", "message": "falso"},
@@ -67,7 +69,9 @@ WITHOUT_USER = {
     "list",
     "heartbeat",
 }
-ROUTES_AS_USER = {f"/chat/{name}" for name in ("enter", "places", "history", "search", "send", "mark", "channel")}
+ROUTES_AS_USER = {
+    f"/chat/{name}" for name in ("enter", "places", "history", "search", "send", "mark", "channel", "delete")
+}
 EVERY_FIELD = {"lang": "en", "user": "ana", "place": "@bia", "text": "nota", "id": "1", "line": "/history @bia"}
 EVERY_FIELD |= {"channel": "geral", "change": "topic", "action": "code", "whom": "ana"}
 

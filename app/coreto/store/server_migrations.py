@@ -152,4 +152,12 @@ MIGRATIONS = (
         "the derived tables have checksums",
         ("CREATE TABLE checksums (name, checksum, PRIMARY KEY (name))", add_table_checksums),
     ),
+    Migration(
+        12,
+        "owners can open or withdraw their names",
+        (
+            "CREATE TABLE unused_names (user, machine, PRIMARY KEY (user)) WITHOUT ROWID",
+            "CREATE TABLE opened_names (user, position, PRIMARY KEY (user)) WITHOUT ROWID",
+        ),
+    ),
 )

@@ -184,8 +184,9 @@ SENTENCES = {
     # Protected names
     "name_protected": N_(
         "The name '{user}' is protected, and its code is missing or wrong: log in with the code, ask the teacher for "
-        "the name, or choose another name."
+        "the name, or choose another name. If it is yours, open it for your own program: type /protect off in the chat."
     ),
+    "name_unconfirmed": N_("The teacher has not confirmed that '{name}' is yours: type /protect, and show the digits."),
     "name_admitted": N_(
         "The teacher has admitted another device as '{user}': to take the name back, send 'protect' with your code."
     ),

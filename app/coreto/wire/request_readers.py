@@ -52,7 +52,9 @@ from coreto.wire.services import (
     Remove,
     Search,
     Status,
+    Unprotect,
     Users,
+    Withdraw,
 )
 
 Data = dict[Any, Any]
@@ -327,6 +329,8 @@ def _read_rank(data: Data) -> RankRequest:
 READERS: dict[str, Callable[[Data], AnyRequest]] = {
     "login": lambda data: Login(_name(data, *_USER_KEYS)),
     "protect": lambda data: Protect(_user_with_code(data)),
+    "unprotect": lambda data: Unprotect(_name(data, *_USER_KEYS)),
+    "withdraw": lambda data: Withdraw(_name(data, *_USER_KEYS)),
     "claim": lambda data: Claim(_user_with_code(data)),
     "users": lambda data: Users(
         _optional_name(data, "after"), _bounded_number(data, "limit", LIST_ROWS_MAX, LIST_ROWS_MAX)

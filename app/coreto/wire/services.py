@@ -46,6 +46,18 @@ class Protect(Request, frozen=True, tag="protect"):
     user: str
 
 
+class Unprotect(Request, frozen=True, tag="unprotect"):
+    """End the protection of one's own name. Its earlier private messages stay private."""
+
+    user: str
+
+
+class Withdraw(Request, frozen=True, tag="withdraw"):
+    """Remove one's own name from the users, if it has neither written nor received anything."""
+
+    user: str
+
+
 class Claim(Request, frozen=True, tag="claim"):
     """Ask the teacher for a protected name. If the teacher agrees, this `name_code` becomes its code."""
 
@@ -271,6 +283,8 @@ class Refused(msgspec.Struct, frozen=True, tag="refused"):
 AnyRequest = (
     Login
     | Protect
+    | Unprotect
+    | Withdraw
     | Claim
     | Users
     | CreateChannel
@@ -344,6 +358,26 @@ WRITE_DEFINITIONS = {
         text_field="",
         needs_name_code=True,
         moderation="unprotected_name",
+        erasable="nothing",
+        published="no",
+        changes_rights=True,
+    ),
+    "unprotect": Write(
+        user_field="user",
+        target_field="",
+        text_field="",
+        needs_name_code=True,
+        moderation="mute",
+        erasable="nothing",
+        published="no",
+        changes_rights=True,
+    ),
+    "withdraw": Write(
+        user_field="user",
+        target_field="",
+        text_field="",
+        needs_name_code=True,
+        moderation="mute_close",
         erasable="nothing",
         published="no",
         changes_rights=True,
@@ -436,6 +470,8 @@ COURSE_SERVICES = frozenset({"login", "users", "channel", "channels", "publish",
 """The services that the assignment demands of every server."""
 MESSAGE_KINDS = frozenset(kind for kind, write in WRITE_DEFINITIONS.items() if write.published == "message")
 """The writes that store a chat message."""
+OWNERSHIP_KINDS = frozenset({"protect", "unprotect", "withdraw"})
+"""The writes with which users change who owns their name."""
 USER_FIELDS = {
     **{service: write.user_field for service, write in WRITE_DEFINITIONS.items() if write.needs_name_code},
     **{service: read.user_field for service, read in READ_DEFINITIONS.items() if read.user_field},

@@ -76,5 +76,7 @@ ASKED = [
     Asked("a service of the servers", REFERENCE, "login", {"user": "ana"}),
     Asked("protect a name", BROKER, "protect", {"user": "duda", "name_code": "kfm7-pqa3-zzt9-wec4"}),
     Asked("a protected name without its code", BROKER, "login", {"user": "duda"}),
+    Asked("open one's name again", BROKER, "unprotect", {"user": "duda", "name_code": "kfm7-pqa3-zzt9-wec4"}),
+    Asked("withdraw a name that was used, which stays", BROKER, "withdraw", {"user": "ana"}),
     Asked("ask for a name that is not protected", BROKER, "claim", {"user": "ana", "name_code": "kfm7-pqa3-zzt9-wec4"}),
 ]

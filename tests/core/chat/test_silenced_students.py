@@ -16,6 +16,7 @@ from tests.support.machines import ROUTE, request
 VISIBLE = {
     "login": [{"user": "palavrão"}],
     "protect": [{"user": "palavrão", "name_code": OTHER_CODE}],
+    "withdraw": [{"user": "zoe"}],
     "channel": [{"channel": "palavrão"}, {"channel": "palavrão", "user": "bia"}],
     "change_channel": [
         {"user": "bia", "channel": "grupo", **change} for change in ({"topic": "x"}, {"rename": "x"}, {"remove": True})
@@ -28,6 +29,7 @@ VISIBLE = {
 """Requests that change something that the class sees, if the class is open."""
 INVISIBLE = {
     "claim": [{"user": "ana", "name_code": OTHER_CODE}],
+    "unprotect": [{"user": "ana", "name_code": OWN_CODE}],
     "moderate": [{"action": "open"}, {"action": "unmute", "user": "bia"}, {"action": "admit"}],
     "place": [{"user": "bia", "place": "geral", "joined": True}],
     "clock": [{"adjust": 34}, {"time": 1_700_000_034.0}],
@@ -59,6 +61,7 @@ class Classroom(ProtectedChat):
         self.reference = Registry({}, {}, ApplicationClock(1000.0), DEFAULTS, Catalogue("en"))
         self.protect("ana", OWN_CODE, ANAS_MACHINE)
         self.send("login", user="caio")
+        self.ask(request("login", user="zoe"), source=BIAS_MACHINE)
         self.send("channel", channel="grupo", user="bia")
         self.write("bia", BIAS_MACHINE)
         self.abuse = self.node.log.last.index
@@ -115,9 +118,9 @@ def test_student_who_logged_in_while_the_class_was_closed_is_listed_after_it_ope
     classroom.decide("close")
     classroom.attempt("login", {"user": "duda"})
     classroom.decide("close")
-    assert classroom.send("users", after="bia", limit=1).get("more") is None
+    assert classroom.send("users", after="caio", limit=1).get("more") is None
     classroom.decide("open")
-    assert classroom.seen()["users"] == ["ana", "bia", "caio", "duda"]
+    assert classroom.seen()["users"] == ["ana", "bia", "caio", "duda", "zoe"]
 
 
 def test_students_server_stays_listed_after_the_class_is_closed():

@@ -227,9 +227,9 @@ def seconds_to_log_in(service, *, machines):
     return max(login.ended - login.began for login in logins), [login.code for login in logins].count("ok")
 
 
-@pytest.mark.parametrize(("machines", "protected_count"), [(100, 100), (1, 10)])
-def test_mass_login_with_name_protection_takes_less_than_twice_as_long_as_without(machines, protected_count):
+@pytest.mark.parametrize("machines", [100, 1])
+def test_mass_login_with_name_protection_takes_less_than_twice_as_long_as_without(machines):
     unprotected_seconds, _count = seconds_to_log_in("login", machines=machines)
     seconds, count = seconds_to_log_in("protect", machines=machines)
-    assert count == protected_count
+    assert count == 100
     assert seconds < 2 * unprotected_seconds  # virtual time

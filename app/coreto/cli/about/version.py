@@ -12,9 +12,9 @@ from coreto.texts import _
 GIT_SECONDS = 5.0
 """Maximum wait for git."""
 FORMATS = {
-    "log": 10,
-    "peer": 11,
-    "server.db": 11,
+    "log": 11,
+    "peer": 12,
+    "server.db": 12,
     "reference.db": 1,
     "backup": 1,
     "journal": 6,

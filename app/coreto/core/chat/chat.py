@@ -12,6 +12,7 @@ A command's `kind` selects its handler, and its class selects the rules. `wire.l
     OldCommand       written by version 1, and applied by its rules
     SourcedCommand   adds `machine`, the address of the sender's computer
     MarkedCommand    a `SourcedCommand` that protects a name, or a message that is private or the teacher's
+    LoginCommand     a `MarkedCommand` that logs in or protects; a name that it creates can be withdrawn
     ChannelCommand   creates, changes or removes a channel; a plain `Command` creates one that has no creator
     PlaceCommand     a user has joined, left or read a conversation
     ModerateCommand  a decision of the teacher
@@ -25,6 +26,7 @@ from zlib import crc32
 
 import msgspec
 
+from coreto.core.chat import unused_names
 from coreto.core.chat.activity import Activity
 from coreto.core.chat.channels import (
     ChannelRow,
@@ -47,6 +49,7 @@ from coreto.wire.log import (
     ChannelCommand,
     Command,
     Entry,
+    LoginCommand,
     MarkedCommand,
     ModerateCommand,
     OldCommand,
@@ -83,6 +86,8 @@ class Chat:
             "place": self._store_read_position,
             "login": self._login,
             "protect": self._protect_name,
+            "unprotect": self._unprotect_name,
+            "withdraw": self._withdraw_name,
             "claim": self._claim_name,
             "moderate": self._moderate,
             "channel": self._apply_to_channel,
@@ -151,8 +156,10 @@ class Chat:
         outcome = self._handlers[command.kind](index, entry, command)
         # The rest records that this user has written: from which computer, and that claims to the name are now
         # contested. A write that needs no name code, such as a claim, may be anybody's, so it does not count.
-        if outcome.code != "ok" or command.kind not in USER_FIELDS:
+        if outcome.code != "ok" or command.kind not in USER_FIELDS or command.kind == "withdraw":
             return outcome
+        if command.kind not in unused_names.KINDS_WITHOUT_USE:
+            unused_names.mark_used(self.tables, command.user)
         if isinstance(command, _COMMANDS_WITH_MACHINE) and command.machine:
             self._record_machine(command.user, command.machine, is_login=command.kind == "login")
         if command.user in self.owners.claims.by_user:
@@ -216,6 +223,7 @@ class Chat:
         if channel_exists(self.tables, user):
             return refused("name_is_channel", index)
         topic = find_user(self.tables, user)
+        is_new = topic is None
         if topic is None:
             if has_channel_row(self.tables, user):  # a channel had this name, and its messages may be stored under it
                 # Since version 10, such a login repeats the name in `target`. An older one was refused when it was
@@ -227,6 +235,8 @@ class Chat:
                 self.tables.put("channels", (user,), row)
             topic = TopicRow(last_seq=0, created=index, time=entry.time)
         self.tables.put("topics", ("user", user), topic._replace(time=entry.time))
+        if isinstance(command, LoginCommand):
+            unused_names.on_login(self.tables, command, is_new=is_new, is_protected=self.owners.is_protected(user))
         # In version 1, the outcome of a login has no count of messages.
         return succeeded(index, 0 if isinstance(command, OldCommand) else topic.last_seq)
 
@@ -235,6 +245,26 @@ class Chat:
         if outcome.code == "ok":
             self.owners.protect(index, command)
         return outcome
+
+    def _unprotect_name(self, index: int, _entry: Entry, command: Command) -> Outcome:
+        if not user_exists(self.tables, command.user):
+            return refused("sender_unknown", index)
+        # An admitted device may be an impostor, who could then protect the name anew, and keep it from its owner.
+        if self.owners.is_admitted(command.user):
+            return refused("name_unconfirmed", index)
+        self.owners.unprotect(index, command.user)
+        return succeeded(index)
+
+    def _withdraw_name(self, index: int, _entry: Entry, command: Command) -> Outcome:
+        """Remove a name if it is unused. The `seq` of the outcome is 1 if it was removed, and 0 if it stays."""
+        user = command.user
+        # The teacher's name stays reserved while the teacher shows the chat under another one.
+        is_reserved = self.owners.is_teacher(user) or self.owners.is_admitted(user)
+        if is_reserved or not unused_names.may_withdraw(self.tables, command):
+            return succeeded(index, 0)
+        self.owners.forget(user)
+        unused_names.remove_user(self.tables, user)
+        return succeeded(index, 1)
 
     def _claim_name(self, index: int, entry: Entry, command: Command) -> Outcome:
         """Store a request for a protected name. The `seq` of its outcome is the four-digit number by which the teacher
@@ -259,6 +289,7 @@ class Chat:
         """Carry out a decision of the teacher."""
         if command.target and not user_exists(self.tables, command.target):
             return refused("user_unknown", index)
+        unused_names.mark_used(self.tables, command.target)
         if command.action != "mute_author":
             rows = list(rows_for_decision(command, index, self.tables))
         elif command.target:

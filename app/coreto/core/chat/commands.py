@@ -12,14 +12,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-import msgspec
-
 from coreto.core.chat.channels import has_channel_row
 from coreto.core.chat.chat import Chat
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.log import (
     ChannelCommand,
     Command,
+    LoginCommand,
     MarkedCommand,
     ModerateCommand,
     PlaceCommand,
@@ -73,14 +72,14 @@ def _message_command(command: Command, incoming: Incoming, chat: Chat, _log: Rep
     )
 
 
-def _login_command(command: Command, _incoming: Incoming, chat: Chat, _log: ReplicatedLog) -> Command:
-    return msgspec.structs.replace(command, target=_login_target(command.user, chat))
+def _login_command(command: Command, incoming: Incoming, chat: Chat, _log: ReplicatedLog) -> Command:
+    return _extended(command, LoginCommand, target=_login_target(command.user, chat), machine=_machine_of(incoming))
 
 
 def _protect_command(command: Command, incoming: Incoming, chat: Chat, _log: ReplicatedLog) -> Command:
     return _extended(
         command,
-        MarkedCommand,
+        LoginCommand,
         target=_login_target(command.user, chat),
         text=incoming.code_hash,
         machine=_machine_of(incoming),

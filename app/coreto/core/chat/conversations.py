@@ -18,6 +18,7 @@ from typing import Any, Literal
 
 from coreto.core.chat.channels import ReadPosition, read_positions
 from coreto.core.chat.chat import Chat
+from coreto.core.chat.earlier_mail import is_inherited_chat
 from coreto.core.chat.message_cache import CachedMessage
 from coreto.core.chat.moderation import is_withheld, listed_until
 from coreto.core.chat.replies import is_readable
@@ -54,6 +55,7 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
     if not request.after and not request.only:
         peers, peers_after = finder.possible_senders(request.peers_after)
         new_chats = [f"@{peer}" for peer in peers if f"@{peer}" not in finder.positions]
+        new_chats = [name for name in new_chats if not is_inherited_chat(request.user, name, 0, chat, log)]
         read_limit = finder.messages_read + NEW_CHAT_MESSAGES_MAX
         for name in new_chats:
             if finder.messages_read < read_limit:
@@ -100,7 +102,12 @@ class _UnreadFinder:
         self.messages_read = 0
         rows = chat.tables.scan("places", (request.user,), limit=READ_POSITIONS_MAX + 1)
         self.is_partial = len(rows) > READ_POSITIONS_MAX
-        self.positions = read_positions(chat.tables, rows[:READ_POSITIONS_MAX])
+        positions = read_positions(chat.tables, rows[:READ_POSITIONS_MAX])
+        self.positions = {
+            name: position
+            for name, position in positions.items()
+            if not is_inherited_chat(request.user, name, position.changed, chat, log)
+        }
         # The row with the empty name says how far the user has read all conversations.
         self.all_read_until = self.positions.pop("", ReadPosition()).read
 

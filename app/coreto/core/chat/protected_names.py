@@ -3,6 +3,7 @@
 A user *protects* a name with a secret *code*, and is its *owner* from then on. A device that lacks the code can *claim*
 the name with a new one (a `NameRequest`), and shows four digits. The *teacher*, who runs the cluster, *confirms* one
 claim by its digits, or *admits* claims without comparing them. The teacher can also make a new code, or *free* a name.
+An owner frees their own name with `unprotect`.
 
                   protect                admit
     UNPROTECTED ----------> PROTECTED ---------> ADMITTED
@@ -39,8 +40,8 @@ from coreto.wire.services import TEACHER, USER_FIELDS, Incoming
 
 NAMES_MAX = 2_000
 """Maximum protected names. The teacher can protect more."""
-NAMES_PER_MACHINE = 10
-"""Maximum names that are protected from one computer."""
+NAMES_PER_MACHINE = 200
+"""Maximum names that are protected from one address, which a whole class may share."""
 DISPLACED_OWNERS_MAX = 40
 """Maximum displaced owners that are remembered for one name. The original owner and the latest ones are kept."""
 
@@ -97,6 +98,19 @@ class Owners:
         """Whether a name was freed, and its owner of that time does not have it again."""
         owner_when_freed = self._owner_when_freed(user)
         return owner_when_freed is not None and owner_when_freed.since != self.since(user)
+
+    def has_changed_hands(self, user: str) -> bool:
+        """Whether a name may have private messages that its present user can't read."""
+        return self.is_admitted(user) or self._owner_when_freed(user) is not None
+
+    def precedes_present_user(self, user: str, index: int) -> bool:
+        """Whether a log index may belong to an earlier owner of a name. Nothing records when the teacher freed one."""
+        if not self.has_changed_hands(user):
+            return False
+        if user in self._owners:
+            return not self.owned_at(user, index)
+        opening = self._tables.get("opened_names", (user,))
+        return opening is None or index < int(opening[0])
 
     def _owner_when_freed(self, user: str) -> Owner | None:
         """Return who had a name when it was last freed, or None if it never was."""
@@ -191,6 +205,17 @@ class Owners:
             since = owner_when_freed.since if owner_when_freed and owner_when_freed.code_hash == code_hash else index
             self._set_owner(user, Owner(code_hash, since, command.machine, int(command.by_teacher)))
 
+    def unprotect(self, index: int, user: str) -> None:
+        if user in self._owners:
+            self._free(user)
+            self._tables.put("opened_names", (user,), (index,))
+
+    def forget(self, user: str) -> None:
+        """Leave no trace of a withdrawn name, so that nobody is warned about its next user."""
+        if user in self._owners:
+            self._free(user)
+        self._tables.put("former_owners", (user,), None)
+
     def claim(self, index: int, time: float, command: SourcedCommand) -> int:
         """Store a claim, and return its digits. Raise `RefusalError` if it is not allowed."""
         if command.user not in self._owners:
@@ -262,6 +287,8 @@ class Owners:
         self._owners[user] = owner
         self._lookalikes = None
         self._tables.put("owners", (user,), owner)
+        if self._tables.get("opened_names", (user,)) is not None:
+            self._tables.put("opened_names", (user,), None)
 
     def _free(self, user: str) -> None:
         owner = self._end_disputes(user)

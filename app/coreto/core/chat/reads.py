@@ -23,6 +23,7 @@ import msgspec
 from coreto.core.chat.channels import ChannelRow, channel_row, identity_of
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.conversations import places
+from coreto.core.chat.earlier_mail import visible_messages
 from coreto.core.chat.message_cache import CachedMessage
 from coreto.core.chat.moderation import is_muted, is_withheld, listed_until, machine_of, withholding_rule
 from coreto.core.chat.replies import error_data, is_readable, message_bytes
@@ -351,6 +352,9 @@ def _locate_messages(request: History, chat: Chat, log: ReplicatedLog) -> tuple[
     """Return the messages of a page, and a count that is higher than theirs if there are more. Without `after`, the
     client wants the last ones, so the newest comes first."""
     # The chat of two users is keyed by log index, so there `after` and `before` are log indexes, and elsewhere seqs.
+    if request.peer and any(map(chat.owners.has_changed_hands, (request.user, request.peer))):
+        messages = list(islice(visible_messages(request, chat, log), request.limit + 1))
+        return iter(messages[: request.limit]), len(messages)
     if request.peer:
         rows = _scan_page(request, chat, "conversations", tuple(sorted((request.user, request.peer))))
         locations = [MessageLocation(int(seq), int(index)) for (*_pair, index), (seq,) in rows]
@@ -379,6 +383,8 @@ def _withhold_text(message: dict[str, Any], reader: str, chat: Chat, catalogue: 
         # Hide the id too. Otherwise the reader could send a guessed text with that id, and learn from the reply whether
         # it counts as a retry, which means that the guess is right.
         message["id"] = str(message["index"])
+        if message["dst"] == reader:  # it went to an earlier owner of the name (see `earlier_mail`)
+            message["src"] = ""
     if rule:
         message["message"] = catalogue.sentence(rule)
         message["rule"] = rule

@@ -20,7 +20,9 @@ from coreto.wire.services import MESSAGE_KINDS, Refused
 
 _ROW_BYTES = 120
 """Approximate bytes of a message in a reply, without its text."""
-_RULES_ABOUT_SENDER = frozenset({"sender_unknown", "name_is_channel", "request_needless", "request_teacher"})
+_RULES_ABOUT_SENDER = frozenset(
+    {"sender_unknown", "name_is_channel", "name_unconfirmed", "request_needless", "request_teacher"}
+)
 """The refusals whose sentence names the command's `user`."""
 
 
@@ -40,6 +42,8 @@ def outcome_data(outcome: Outcome, command: Command, catalogue: Catalogue) -> di
         return {**error_data(outcome.code, outcome.rule, catalogue, name=name), **data}
     if command.kind in ("login", "protect"):
         data |= {"user": command.user, "seq": outcome.seq}
+    if command.kind == "withdraw":
+        data["withdrawn"] = outcome.seq == 1
     if command.kind == "claim":  # a request for a protected name, which the teacher recognises by its digits
         data |= {"user": command.user, "digits": outcome.seq, "seconds": REQUEST_SECONDS}
     return {"status": "sucesso", "description": "", **data}

@@ -34,6 +34,8 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "owners": (("user",), ("code_hash", "since", "machine", "is_teacher")),
     "former_owners": (("user",), ("code_hash", "since")),
     "earlier_owners": (("user", "since"), ("code_hash", "machine")),
+    "unused_names": (("user",), ("machine",)),
+    "opened_names": (("user",), ("position",)),
     "name_requests": (("user", "code_hash"), ("digits", "time", "machine", "is_owner_here")),
     "pinned_topics": (("created",), ("position",)),
     "search": (("first",), ("last", "words", "heads", "checksum")),
@@ -61,6 +63,7 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 - `machines`: the computer from which each user wrote last.
 - `owners`: see `protected_names.Owner`. `former_owners`: the last owner of each name that was freed.
   `earlier_owners`: those who can take a name back from an admitted device.
+- `unused_names`: see the module `unused_names`. `opened_names`: when the owner of an unprotected name opened it.
 - `name_requests`: see `name_requests.NameRequest`.
 - `checksums`: a row for each of the `CHECKED` tables that was ever written.
 """
@@ -76,7 +79,7 @@ CHECKED = (*(name for name in TABLES if name not in LOCAL + GROWING), *GROWING)
 """The tables with a checksum, the small ones first. In the index of words, each row has a checksum of its own."""
 RESIDENT = ("moderation", "owners", "earlier_owners", "name_requests", "starts", "outcomes", "sessions")
 """Small tables that are kept in memory as a whole."""
-CACHED = ("topics", "channels", "channel_ids", "pinned_topics", "machines")
+CACHED = ("topics", "channels", "channel_ids", "pinned_topics", "machines", "unused_names")
 """The tables of which recently read rows are kept in memory."""
 CACHED_ROWS_MAX = 8_192
 """Maximum rows in the cache of one table."""

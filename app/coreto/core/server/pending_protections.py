@@ -11,6 +11,8 @@ if the pending one could change the result of its checks, or its log entry:
     the last free places    protect bia                         it exceeds a limit
     ana takes a name back   protect bia                         the name counts for another computer
 
+An `unprotect` or a `withdraw` changes the same answers, so it is tracked like a `protect`.
+
 This covers our own epoch. All writes wait for an inherited `protect` (see `teacher_decisions`).
 """
 

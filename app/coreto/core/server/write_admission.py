@@ -21,9 +21,18 @@ from coreto.core.interfaces import SharedLog
 from coreto.core.server.pending_protections import PendingProtections
 from coreto.core.server.pending_request import PendingRequest
 from coreto.core.server.teacher_decisions import DECISION_KINDS, TeacherDecisions
-from coreto.wire.log import Command, MarkedCommand, RequestKey
+from coreto.wire.log import Command, RequestKey, SourcedCommand
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import TEACHER, WRITE_DEFINITIONS, DirectText, Incoming, Protect
+from coreto.wire.services import (
+    OWNERSHIP_KINDS,
+    TEACHER,
+    WRITE_DEFINITIONS,
+    DirectText,
+    Incoming,
+    Protect,
+    Unprotect,
+    Withdraw,
+)
 
 
 class WriteAdmission:
@@ -53,7 +62,7 @@ class WriteAdmission:
                 raise RefusalError("teacher_only")
         elif self._must_wait(incoming) or not self._check_rules(request, now):
             return False
-        if isinstance(incoming.request, Protect):
+        if isinstance(incoming.request, Protect | Unprotect | Withdraw):
             self._protections.add(incoming.request.user, incoming.source)
         elif incoming.service in DECISION_KINDS:
             self._decisions.has_queued_decision = True
@@ -74,9 +83,9 @@ class WriteAdmission:
         for index, command in enumerate(commands, first_index):
             if command.kind not in DECISION_KINDS:
                 continue
-            if command.kind == "protect":
-                assert isinstance(command, MarkedCommand)
-                self._protections.add(command.user, command.machine, index)
+            if command.kind in OWNERSHIP_KINDS:
+                machine = command.machine if isinstance(command, SourcedCommand) else ""
+                self._protections.add(command.user, machine, index)
             else:
                 self._decisions.on_proposed(index)
 
