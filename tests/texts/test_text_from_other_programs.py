@@ -179,3 +179,27 @@ def test_row_of_dashes_is_unchanged():
 )
 def test_typed_commands_are_extracted_from_a_pasted_transcript(script, typed):
     assert list(script_lines(script.split("\n"))) == typed
+
+
+@pytest.mark.parametrize(
+    ("saved", "line"),
+    [
+        ("eleição\n\n".encode() + "revisão\n".encode("cp1252"), 3),
+        (b"#\xa0\n" + "não\n".encode(), 1),
+        ("só".encode() + b"\xa0", 1),
+        ("a\r\n".encode("utf-8-sig") + "é\r\n".encode("cp1252"), 2),
+    ],
+    ids=["pasted line", "stray byte", "same line", "mark"],
+)
+def test_file_that_mixes_encodings_is_refused_with_the_damaged_line(tmp_path, saved, line):
+    (tmp_path / "file").write_bytes(saved)
+    with pytest.raises(UnreadableError, match="not in UTF-8") as refusal:
+        read_file(tmp_path / "file", 1000)
+    assert refusal.value.line == line
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "cp1252"])
+def test_capital_before_a_closing_quote_is_not_taken_for_damage(tmp_path, encoding):
+    text = "“ATÉ AMANHÃ”, disse a irmã. «MAÇÃ»\n"
+    (tmp_path / "file").write_bytes(text.encode(encoding))
+    assert read_file(tmp_path / "file", 1000) == text
