@@ -1,5 +1,6 @@
 """Our readers of CBOR and BSON agree with cbor2 and PyMongo, which users need not install."""
 
+import subprocess
 import sys
 
 import bson
@@ -82,9 +83,20 @@ def test_truncated_oversized_or_too_deep_body_is_refused(name):
             FORMATS[name].decode(wrong)
 
 
-@pytest.mark.parametrize("name", LIBRARIES)
-def test_cbor_and_bson_are_decoded_without_their_libraries_installed(monkeypatch, name):
-    body = LIBRARIES[name][0]({"a": 1})
-    for library in ("cbor2", "bson"):
-        monkeypatch.setitem(sys.modules, library, None)
-    assert FORMATS[name].decode(body) == {"a": 1}
+def test_cbor_is_decoded_without_its_library_installed(monkeypatch):
+    body = LIBRARIES["cbor"][0]({"a": 1})
+    monkeypatch.setitem(sys.modules, "cbor2", None)
+    assert FORMATS["cbor"].decode(body) == {"a": 1}
+
+
+@pytest.mark.processes
+def test_another_package_named_bson_affects_only_that_format(tmp_path):
+    (tmp_path / "bson.py").write_text("def loads(raw): ...")
+    code = f"""
+from coreto.projects.tap.formats.payloads import FORMATS
+print(FORMATS["json"].decode(b"[1]"))
+FORMATS["bson"].decode({bson.encode({"a": 1})!r})
+"""
+    done = subprocess.run([sys.executable, "-c", code], cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.stdout == "[1]\n"
+    assert "UndecodableError: BSON needs the package pymongo" in done.stderr.splitlines()[-1]
