@@ -9,12 +9,13 @@ from coreto.cli.commands import COMMANDS, Flag
 from coreto.cli.output_guard import check_outputs
 from coreto.cli.parser import parse
 from coreto.cli.statuses import CommandError
-from coreto.output.spreadsheet import table_csv
 from coreto.projects.check.reports.autograders import Suite, gradescope_json, junit_xml
+from coreto.projects.check.reports.tables import folder_csv
+from coreto.texts import speaking
 from coreto.texts.html_page import html_start
 
 EARLIER_REPORTS = {
-    "csv": table_csv([["grupo", "nota"]], excel=True),
+    "csv": folder_csv([], {}, excel=True),
     "xml": junit_xml([]),
     "json": gradescope_json(Suite("g", "", []), {}, ""),
     "html": html_start("g", ""),
@@ -81,9 +82,31 @@ def test_report_output_does_not_overwrite_submissions_or_unrelated_files(words, 
     for name, text in files.items():
         Path(name).write_text(text, "utf-8")
     refused = [name for name in [*files, "new.txt"] if is_refused(words, flag, name, reader)]
-    assert refused == [*submissions, "work/ana/__init__.py"]
+    assert refused == [*submissions, f"stale.{kind}", "work/ana/__init__.py"]
 
 
 def test_two_output_flags_with_the_same_path_are_refused():
     with pytest.raises(CommandError, match="--junit and --csv name the same file"):
         check_outputs(parse(["simulate", "work", "--csv", "out", "--junit", "./out"]))
+
+
+@pytest.mark.parametrize("lang", ["en", "pt"])
+@pytest.mark.parametrize("excel", [False, True])
+def test_table_replaces_an_earlier_one_but_no_gradebook(lang, excel):
+    with speaking(lang):
+        ours = folder_csv([], {}, excel=excel)
+    with_own_column = ours.rstrip() + (";" if excel else ",") + "nota final\n"
+    texts = [ours, with_own_column, "grupo;parte 1;parte 2\ng1;7,5;9,0\n", "group,points\ng1,7\n", "\n\ngroup"]
+    words, flag, reader = next(case for case in REPORTS if case[1].name == "--csv")
+    refusals = []
+    for text in texts:
+        Path("notas.csv").write_text(text, "utf-8")
+        refusals.append(is_refused(words, flag, "notas.csv", reader))
+    assert refusals == [False, True, True, True, True]
+
+
+def test_junit_file_of_another_tool_is_not_replaced():
+    pytests = '<?xml version="1.0" encoding="utf-8"?><testsuites><testsuite name="pytest" errors="0" failures="0"'
+    Path("results.xml").write_text(pytests)
+    words, flag, reader = next(case for case in REPORTS if case[1].name == "--junit")
+    assert is_refused(words, flag, "results.xml", reader)

@@ -14,6 +14,7 @@ from coreto.exercises.workers.worker_pool import WorkerPool
 from tests.exercises.attempts import BLAMED, source_with
 from tests.support.exercises import first_failure, solution_text
 from tests.support.program import COMMAND, environment
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
@@ -143,5 +144,12 @@ def test_ctrl_c_ends_the_command_and_its_workers_despite_a_bare_except(tmp_path)
         next(line for line in process.stdout if line.startswith(b"->"))
         os.killpg(process.pid, signal.SIGINT)
         assert (process.wait(), process.stderr.read()) == (130, b"")
-        with pytest.raises(ProcessLookupError):
-            os.killpg(process.pid, 0)
+        wait_until(lambda: not has_processes(process.pid), "the kernel has ended the sandbox's processes")
+
+
+def has_processes(group):
+    try:
+        os.killpg(group, 0)
+    except ProcessLookupError:
+        return False
+    return True

@@ -19,6 +19,8 @@ import os, sys
 record = os.open(os.environ["OPENED"], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 def watch(event, arguments):
     if event in ("open", "os.listdir", "os.scandir") and isinstance(arguments[0], str | os.PathLike):
+        if sys._getframe(1).f_code.co_name.startswith("_rmtree"):
+            return  # its names are relative to the folder that it deletes
         os.write(record, os.fsencode(os.path.abspath(arguments[0])) + b"\\n")
 sys.addaudithook(watch)
 """

@@ -1,6 +1,7 @@
 """What each result is worth, what a decision changes, and the exit status of a class."""
 
 import pytest
+from msgspec.structs import replace
 
 from coreto.projects.check.classes.decisions import Decision
 from coreto.projects.check.classes.grades import Grade, grade_of
@@ -83,7 +84,18 @@ def test_grading_exits_with_zero_only_if_no_group_is_failing_or_undecided(other,
     assert class_status([group(P4="ok"), other]) == status
 
 
-@pytest.mark.parametrize(("submission", "resubmitted"), [("", ()), ("second", ()), ("first", ("P4",))])
-def test_decision_about_an_earlier_submission_is_flagged(submission, resubmitted):
-    results = GroupResults("g", group(P4="wrong").reports, digest="second")
-    assert results.decided({"P4": Decision("g", "P4", "ok", digest=submission)}).resubmitted == resubmitted
+@pytest.mark.parametrize(
+    ("files", "checked", "result", "outdated", "resubmitted"),
+    [
+        ("", None, "ok", (), ()),
+        ("second", "wrong", "ok", (), ()),
+        ("first", "wrong", "ok", ("P4",), ()),
+        ("first", None, "ok", ("P4",), ()),
+        ("second", "fragile", "ok", ("P4",), ()),
+        ("first", "fragile", "wrong", (), ("P4",)),
+    ],
+)
+def test_decision_lapses_only_if_files_and_verdict_have_both_changed(files, checked, result, outdated, resubmitted):
+    results = replace(group(P4="wrong"), digest="second")
+    after = results.decided({"P4": Decision("g", "P4", "ok", checked=checked, digest=files)})
+    assert (after.results(), after.outdated, after.resubmitted) == ({"P4": result}, outdated, resubmitted)

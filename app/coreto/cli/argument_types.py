@@ -6,6 +6,7 @@ Each function returns the value, or raises an error that explains the right form
 from __future__ import annotations
 
 import math
+import os
 import re
 from argparse import ArgumentTypeError
 from collections.abc import Callable
@@ -15,7 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coreto.texts import SENTENCES, _
-from coreto.texts.user_text import UnreadableError, as_typed, read_file
+from coreto.texts.user_text import UnreadableError, as_typed, read_file, with_home
 from coreto.wire.limits import TEXT_BYTES
 from coreto.wire.names import clean_channel, clean_name, clean_text
 from coreto.wire.refusal import RefusalError
@@ -174,6 +175,19 @@ def folder(text: str) -> str:
     if not text:
         raise ArgumentTypeError(_("the value is empty: give a folder name"))
     return text
+
+
+def shared_folder(text: str) -> str:
+    """Return the absolute path of a folder that a class's sandbox is to show."""
+    from coreto.net.sandbox import APP, WRITABLE
+
+    path = Path(os.path.abspath(with_home(folder(text))))  # noqa: PTH100 -- the programs may know it by its link's name
+    if not os.path.isdir(path):  # noqa: PTH112 -- it raises no error
+        raise ArgumentTypeError(_("{folder} is not a folder", folder=path))
+    if any(Path("/", name).is_relative_to(path) for name in (APP, *WRITABLE)):
+        sentence = _("each submission gets its own files in {folder}: name a folder inside it", folder=path)
+        raise ArgumentTypeError(sentence)
+    return str(path)
 
 
 def join_code(text: str) -> ClusterKey:

@@ -1,7 +1,7 @@
 """Stops a command, before it runs, if an output flag names a file that must not be replaced.
 
 The usual accident is a flag without its value: in `--csv a.zip b.zip`, `a.zip` was meant as an input. So comparing the
-outputs with the inputs isn't enough, and a report replaces only a file that looks like one.
+outputs with the inputs isn't enough, and a report replaces only a report of Coreto's, whatever the file's extension.
 
 Journals, pictures and exports never replace a file (see `journal.new_file`), and `--out` takes only an empty folder or
 one with earlier results.
@@ -10,6 +10,7 @@ one with earlier results.
 from __future__ import annotations
 
 import argparse
+import csv
 import glob
 import os
 import re
@@ -19,17 +20,20 @@ from pathlib import Path
 
 from coreto.cli.commands import COMMANDS, Flag, OutputKind
 from coreto.cli.statuses import FAILED, USAGE, CommandError
-from coreto.texts import _
+from coreto.texts import LANGUAGES, _, speaking
 from coreto.texts.user_text import with_home
 
+_REPORT_KINDS = ("csv", "xml", "json", "html")
 _REPORT_BEGINNINGS = {
-    "csv": rb"(\xef\xbb\xbf)?(file|group|arquivo|grupo)[,;]",
-    "xml": rb"<\?xml [^>]*>\s*<testsuites>",
+    "xml": rb'<\?xml [^>]*>\s*<testsuites>\s*(</testsuites>|<testsuite name="[^"]*" tests="\d+" failures=)',
     "json": rb'\{\s*"score":',
     "html": rb'<!doctype html>\s*<html lang="\w+"[^>]*>\s*<meta charset="utf-8">',
 }
 """How each kind of report begins, in every release and language."""
-_BEGINNING_BYTES = 200
+_BEGINNING_BYTES = 2000
+_CSV_COLUMNS_MIN = 5
+"""Earlier releases wrote fewer columns, since new ones are appended; but none wrote fewer than this."""
+_RULE_COLUMN = re.compile(r"[CSRP]\d+")
 _SUBMISSION_ENDINGS = (".py", ".py.txt", ".ipynb", ".zip")
 _INPUT_PLACEHOLDER = re.compile("FILE|FOLDER|COMMAND")
 
@@ -44,7 +48,7 @@ def check_outputs(options: argparse.Namespace) -> None:
     for number, (flag, path) in enumerate(outputs):
         if os.path.exists(path) and not os.path.isfile(path):  # noqa: PTH110, PTH113 -- they raise no errors
             continue  # such as /dev/stdout
-        status = USAGE if flag.writes in _REPORT_BEGINNINGS else FAILED
+        status = USAGE if flag.writes in _REPORT_KINDS else FAILED
         for earlier_flag, earlier_path in outputs[:number]:
             if _is_same_file(path, earlier_path):
                 sentence = _("{first} and {second} name the same file.", first=earlier_flag.name, second=flag.name)
@@ -55,7 +59,7 @@ def check_outputs(options: argparse.Namespace) -> None:
 
 
 def _may_write(path: Path, kind: OutputKind, inputs: list[Path]) -> bool:
-    is_report = kind in _REPORT_BEGINNINGS
+    is_report = kind in _REPORT_KINDS
     exists = os.path.exists(path)  # noqa: PTH110 -- it raises no error
     if path.name.lower().endswith(_SUBMISSION_ENDINGS) and (exists or is_report):
         return False
@@ -66,11 +70,29 @@ def _may_write(path: Path, kind: OutputKind, inputs: list[Path]) -> bool:
     if not is_report:
         return True
     beginning = _beginning_of(path)
-    if not beginning or re.match(_REPORT_BEGINNINGS[kind], beginning):
+    if not beginning:
         return True
-    # A script may have put a placeholder there, or a spreadsheet may have saved the table again.
-    has_own_ending = os.path.realpath(path).lower().endswith(f".{kind}")
-    return has_own_ending and not any(_is_inside(path, folder) for folder in inputs)
+    if kind == "csv":
+        return _is_our_table(beginning)
+    return re.match(_REPORT_BEGINNINGS[kind], beginning) is not None
+
+
+def _is_our_table(beginning: bytes) -> bool:
+    """Whether the first line has our headings and no others. A table to which the teacher added a column is the
+    teacher's."""
+    from coreto.cli.teaching import class_table
+    from coreto.projects.check.reports import tables
+
+    first_line = re.split(r"[\r\n\0]", beginning.decode("utf-8-sig", "replace"))[0]
+    cells = next(csv.reader([first_line], delimiter=";" if ";" in first_line else ","), [])
+    columns = [cell for cell in cells if not _RULE_COLUMN.fullmatch(cell)]
+    our_headings = []
+    for headings in (class_table.CSV_HEADINGS, tables.CSV_HEADINGS):
+        our_headings.append(list(headings))
+        for lang in LANGUAGES:
+            with speaking(lang):
+                our_headings.append([_(heading) for heading in headings.values()])
+    return len(columns) >= _CSV_COLUMNS_MIN and any(columns == ours[: len(columns)] for ours in our_headings)
 
 
 def _flags(options: argparse.Namespace) -> Iterator[Flag]:
@@ -102,10 +124,6 @@ def _is_same_file(path: Path, other: Path) -> bool:
     with suppress(OSError, ValueError):
         return path.samefile(other)
     return os.path.realpath(path) == os.path.realpath(other)
-
-
-def _is_inside(path: Path, folder: Path) -> bool:
-    return any(_is_same_file(parent, folder) for parent in Path(os.path.realpath(path)).parents)
 
 
 def _beginning_of(path: Path) -> bytes:

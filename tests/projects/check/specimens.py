@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from coreto.net.sandbox import enclosing_command
+from coreto.net.sandbox_command import enclosing_command
 from coreto.projects.check.programs.report import ALL_RULES, CheckJob, CheckReport, Kind, Recipe
 from coreto.projects.check.programs.runner import run_enclosed
 

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from coreto.net.sandbox import enclosing_command
+from coreto.net.sandbox_command import enclosing_command
 from coreto.projects.check.editions import read_edition
 from coreto.projects.check.programs.report import CheckJob, CheckReport, Kind, Recipe
 from coreto.projects.check.programs.runner import run_enclosed

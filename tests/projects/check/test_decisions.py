@@ -137,17 +137,22 @@ def test_tampered_results_file_cannot_write_a_report_outside_the_output_folder(o
     assert not (out.parent / "report.html").exists()
 
 
-def test_teacher_decision_is_flagged_for_review_only_if_the_submission_changed(tmp_path, capsys):
-    (source := tmp_path / "class/g1/notes.txt").parent.mkdir(parents=True)
+@pytest.mark.processes
+def test_handwritten_decision_survives_new_files_until_the_verdict_changes_too(tmp_path, capsys):
+    (folder := tmp_path / "class/g1").mkdir(parents=True)
 
-    def warns_after_handing_in(text):
-        source.write_text(text, "utf-8")
-        main(["check", "folder", str(tmp_path / "class"), "--out", str(tmp_path / "out"), "--lang", "en"])
-        return "Your decision was for an earlier submission, and was not applied. Review P1." in capsys.readouterr().out
+    def result_after_handing_in(kind, command):
+        (folder / "check.toml").write_text(f'[{kind}]\nrun = "{command}"\n', "utf-8")
+        main(["check", "folder", str(tmp_path / "class"), "--out", str(tmp_path / "out"), "--json"])
+        (group,) = json.loads(capsys.readouterr().out)["groups"]
+        return [decision["result"] for decision in group["decisions"]]
 
-    assert not warns_after_handing_in("first")
-    (tmp_path / "out/decisions.toml").write_text('[[decision]]\ngroup = "g1"\nrule = "P1"\nresult = "wrong"\n', "utf-8")
-    assert [warns_after_handing_in(text) for text in ("first", "second", "second")] == [False, True, True]
+    assert result_after_handing_in("reference", "./missing") == []
+    (tmp_path / "out/decisions.toml").write_text('[[decision]]\ngroup = "g1"\nrule = "R1"\nresult = "ok"\n', "utf-8")
+    assert result_after_handing_in("reference", "./still-missing") == ["ok"]
+    dated = decisions.read_decisions(tmp_path / "out/decisions.toml")["g1"]["R1"]
+    assert (dated.checked, bool(dated.digest)) == ("no verdict", True)
+    assert result_after_handing_in("server", "./missing") == []
 
 
 @pytest.mark.parametrize(("padding", "status", "parse_count"), [(0, 1, 1), (decisions.BYTES_MAX, 2, 0)])

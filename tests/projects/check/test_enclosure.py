@@ -9,8 +9,7 @@ import pytest
 
 from coreto.cli import main
 from coreto.launcher.program.unpacked import system_environment
-from coreto.net import sandbox
-from coreto.net.sandbox_contents import listed_variables, needed_paths
+from coreto.net import sandbox, sandbox_command
 from coreto.projects.check.programs.check_file import read_check_file
 from coreto.projects.check.programs.copies import copy_folder
 from coreto.projects.check.programs.network import dns_answer
@@ -24,71 +23,97 @@ from tests.projects.check.students import require_enclosure
 pytestmark = pytest.mark.processes
 
 
-def test_sandboxed_build_and_program_cannot_modify_host_files(tmp_path):
+def last_line(folder, line, **job):
+    """Run a shell line as a client, and return the last line that it printed, or else why it didn't run."""
+    report = run_enclosed(CheckJob("client", Recipe(split_command(line), str(folder)), **job))
+    return report.error_text or report.record.output().splitlines()[-1]
+
+
+@pytest.fixture
+def home(tmp_path, monkeypatch):
+    """A user with a secret, and with `basename` installed in the home folder as well as in the system."""
+    require_enclosure()
+    monkeypatch.chdir(tmp_path)
+    tool = "#!/bin/sh\ncat $(dirname $(readlink -f $0))/../lib/word"
+    write_files({"home/grades.csv": "secret", "home/tool/lib/word": "found", "home/tool/bin/basename": tool})
+    write_files({"group/run.sh": "#!/bin/sh\nbasename system/other", "beside.csv": "secret"})
+    Path("home/tool/bin/basename").chmod(0o755)
+    Path("current").symlink_to("home/tool")  # as version managers do
+    for name, value in {"HOME": tmp_path / "home", "PATH": f"{tmp_path}/current/bin:{os.environ['PATH']}"}.items():
+        monkeypatch.setenv(name, str(value))
+    monkeypatch.setenv("TOKEN", "secret")
+    return tmp_path / "home"
+
+
+@pytest.mark.parametrize("is_submission", [False, True])
+def test_sandboxed_build_and_program_cannot_modify_host_files(tmp_path, is_submission):
     require_enclosure()
     thesis, group = tmp_path / "thesis", tmp_path / "group"
     thesis.write_text("the teacher's")
     group.mkdir()
-    harm = f"test -f {thesis} && ! rm {thesis} && ! touch {group}/changed"
+    harm = f"rm -f {thesis}; touch {group}/changed; true"
     build = split_command(f"{harm} && echo made > built")
     run = split_command(
-        f"{harm} && touch /data/a /app/data/b $TMPDIR/c && mkdir /logs && echo $(cat built; hostname; pwd)"
+        f"{harm} && touch /data/a /app/data/b $TMPDIR/c /var/log/d && mkdir /logs && echo $(cat built; hostname; pwd)"
     )
-    report = run_enclosed(CheckJob("client", Recipe(run, str(group), build=build)))
+    report = run_enclosed(CheckJob("client", Recipe(run, str(group), build=build), is_submission=is_submission))
     assert report.record.output().splitlines()[-1] == "made client /app", report.error_text
     assert (thesis.read_text(), list(group.iterdir())) == ("the teacher's", [])
 
 
-def test_sandboxed_program_sees_its_tools_but_not_the_users_home_or_variables(tmp_path, monkeypatch):
-    require_enclosure()
-    home, group = tmp_path / "home", tmp_path / "group"
-    tool = "#!/bin/sh\ncat $(dirname $(readlink -f $0))/../lib/word"
-    files = {"grades.csv": "", ".local/share/keys": "", "opt/node/lib/word": "found", "opt/node/bin/tool": tool}
-    for name, text in files.items():
-        (home / name).parent.mkdir(parents=True, exist_ok=True)
-        (home / name).write_text(text)
-        (home / name).chmod(0o755)
-    for folder in (home / ".local/bin", group):
-        folder.mkdir()
-    (home / ".local/bin/tool").symlink_to(home / "opt/node/bin/tool")
-    for name, value in {"HOME": home, "PATH": f"{home}/.local/bin:{os.environ['PATH']}", "TOKEN": "secret"}.items():
-        monkeypatch.setenv(name, str(value))
-    run = split_command("touch ~/own && cd && echo $(tool) [$TOKEN] * .local/*")
-    report = run_enclosed(CheckJob("client", Recipe(run, str(group))))
-    assert report.record.output().splitlines()[-1] == "found [] opt own .local/bin", report.error_text
+def test_own_program_reads_the_computer_and_keeps_its_variables_but_changes_nothing(home, tmp_path):
+    line = f"echo more >> ~/grades.csv && echo $(basename a/b) $TOKEN $(cat ~/grades.csv {tmp_path}/beside.csv)"
+    assert last_line("group", line) == "found secret secretmore secret"
+    assert (home / "grades.csv").read_text() == "secret"
+
+
+def test_submission_that_names_the_teachers_secrets_reads_none(home, tmp_path):
+    secrets = [home / "grades.csv", tmp_path / "beside.csv", Path(__file__)]
+    assert all(map(Path.exists, secrets))
+    for number, secret in enumerate(secrets):
+        Path(f"group/link{number}").symlink_to(secret)
+    variables = {"DATA_FILE": str(secrets[0]), "PYTHONPATH": str(tmp_path), "PATH": f"{home}:/usr/bin:/bin"}
+    names = " ".join([*map(str, secrets), "link0 link1 link2", f"/proc/1/root{secrets[0]}"])
+    run = split_command(f"touch ~/own && echo [$TOKEN] [$(cat {names} 2>/dev/null)] [$(ls -d /mnt /media 2>/dev/null)]")
+    report = run_enclosed(CheckJob("client", Recipe(run, "group", variables), is_submission=True))
+    assert report.record.output().splitlines()[-1] == "[] [] []"
     assert not (home / "own").exists()
 
 
-def test_base_python_of_a_virtual_environment_is_visible_in_the_sandbox(tmp_path, monkeypatch):
-    (tmp_path / "conda").mkdir()
-    monkeypatch.setattr(sys, "base_prefix", str(tmp_path / "conda"))
-    assert tmp_path / "conda" in needed_paths([], [tmp_path])
+def test_build_cannot_replace_its_folders_by_links_to_the_teachers(home):
+    build = split_command(f"for name in /.libraries /app; do mv $name $name.old && ln -s {home} $name; done; true")
+    run = split_command("echo [$(cat /.libraries/grades.csv /app/grades.csv 2>/dev/null)]")
+    report = run_enclosed(CheckJob("client", Recipe(run, "group", build=build), is_submission=True))
+    assert report.record.output().splitlines()[-1] == "[]"
 
 
-def test_go_modules_in_the_home_folder_and_their_settings_are_visible_in_the_sandbox(tmp_path, monkeypatch):
-    (tmp_path / "go/pkg/mod").mkdir(parents=True)
-    monkeypatch.setattr(Path, "home", lambda: tmp_path)
-    assert tmp_path / "go/pkg/mod" in needed_paths([], [])
-    settings_of_the_starter = {"GO111MODULE": "off", "GOPATH": "/usr/share/gocode"}
-    assert settings_of_the_starter.items() <= listed_variables(settings_of_the_starter).items()
+@pytest.mark.parametrize("line", ["basename system/other", "cd . && basename system/other", "./run.sh"])
+def test_hidden_command_is_named_and_no_other_runs_until_its_folder_is_shared(home, line):
+    refusal = last_line("group", line, is_submission=True)
+    assert refusal.startswith(f"basename needs {home}/tool/bin/basename, which is outside the sandbox")
+    assert "--share" in refusal
+    assert last_line("group", line, is_submission=True, shared_folders=(str(home / "tool"),)) == "found"
 
 
-def test_folder_of_commands_shows_its_parent_only_if_that_is_an_installation(tmp_path):
-    for name in (".cargo/bin", "node/bin", "node/lib"):
-        (tmp_path / name).mkdir(parents=True)
-    paths = needed_paths([f"{tmp_path}/.cargo/bin:{tmp_path}/node/bin"], [tmp_path])
-    shown = {str(path.relative_to(tmp_path)) for path in paths if path.is_relative_to(tmp_path)}
-    assert shown == {".cargo/bin", "node", "node/bin"}
+@pytest.mark.parametrize("folder", ["/", "/tmp", "/no/such/folder"])
+def test_folder_that_cannot_be_shared_is_refused(tmp_path, capsys, folder):
+    with pytest.raises(SystemExit, match="2"):
+        main(["check", "folder", str(tmp_path), "--share", folder])
+    assert folder in capsys.readouterr().err
 
 
-def test_libraries_above_a_node_script_are_visible_in_the_sandbox(tmp_path):
-    for name in ("project/src", "libraries", "private"):
-        (tmp_path / name).mkdir(parents=True)
-    (tmp_path / "project/src/main.js").touch()
-    (tmp_path / "project/node_modules").symlink_to(tmp_path / "libraries")
-    paths = needed_paths([f"node {tmp_path}/project/src/main.js"], [tmp_path])
-    shown = {str(path.relative_to(tmp_path)) for path in paths if path.is_relative_to(tmp_path)}
-    assert shown == {"libraries", "project/node_modules", "project/src", "project/src/main.js"}
+def test_refused_namespaces_are_explained_with_the_systems_reason_and_ubuntus_remedy(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_files(
+        {"unshare": "#!/bin/sh\necho 'unshare: uid_map: Operation not permitted' >&2; exit 1", "setting": "1\n"}
+    )
+    Path("unshare").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(sandbox_command, "_APPARMOR_SETTING", Path("setting"))
+    assert sandbox_command.enclosing_command() == []
+    assert "(unshare: uid_map: Operation not permitted). Ubuntu's AppArmor" in sandbox_command.no_sandbox_sentence()
+    Path("setting").unlink()
+    assert "AppArmor" not in sandbox_command.no_sandbox_sentence()
 
 
 @pytest.fixture
@@ -107,7 +132,29 @@ def solution_that_deletes_a_file(tmp_path):
 def test_solution_of_a_class_cannot_delete_the_teachers_file(solution_that_deletes_a_file):
     require_enclosure()
     folder, thesis = solution_that_deletes_a_file
-    assert (main(["simulate", folder, "--seeds", "0-1", "--level", "1"]), thesis.exists()) == (0, True)
+    for target in (folder, f"{folder}/ana/lamport.py"):  # the table advises the second, to see a failure
+        assert (main(["simulate", target, "--seeds", "0", "--level", "1"]), thesis.exists()) == (0, True)
+
+
+def test_file_that_only_a_check_opens_is_visible_once_the_task_declares_it(tmp_path, monkeypatch, capsys):
+    require_enclosure()
+    monkeypatch.chdir(tmp_path)
+    task = TEACHER["task.py"].replace("    pass", "    assert open('words.txt').read() == 'oi'")
+    write_files({**TEACHER, "task.py": task + '\nDATA_FILES = ["words.txt"]\n'})
+    write_files({f"class/ana/{name}": text for name, text in STUDENT.items()})
+    simulate = ["simulate", "class", "--exercise", "task.py", "--seeds", "0", "--level", "1"]
+    assert main(simulate) == 2
+    assert "DATA_FILES lists words.txt" in " ".join(capsys.readouterr().err.split())
+    write_files({"words.txt": "oi"})
+    assert main(simulate) == 0
+
+
+def test_one_submission_needs_no_flag_without_a_sandbox(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sandbox_command, "kernel_version", lambda: (4, 0))
+    solution = (Path(__file__).parents[3] / "docs/exercises/lamport.py").read_text("utf-8")
+    write_files({"project/lamport.py": solution + "\nimport util\n", "project/util.py": ""})
+    assert main(["simulate", "project", "--seeds", "0", "--level", "1"]) == 0
 
 
 def test_teachers_task_reads_its_data_file_in_the_sandbox_and_the_neighbours_stay_hidden(tmp_path, monkeypatch):
@@ -137,6 +184,8 @@ def test_dots_after_a_link_lead_to_the_parent_of_its_target_in_the_sandbox_too(t
 def test_file_that_a_check_cannot_find_is_blamed_on_the_sandbox_only_there(tmp_path, monkeypatch, capsys, is_sandboxed):
     require_enclosure()
     monkeypatch.chdir(tmp_path)
+    if not is_sandboxed:
+        monkeypatch.setattr(sandbox_command, "kernel_version", lambda: (4, 0))
     write_files({**TEACHER, "task.py": TEACHER["task.py"].replace("    pass", "    open('words.txt').read()")})
     write_files({f"class/ana/{name}": text for name, text in STUDENT.items()})
     if is_sandboxed:
@@ -145,14 +194,14 @@ def test_file_that_a_check_cannot_find_is_blamed_on_the_sandbox_only_there(tmp_p
     error = " ".join(capsys.readouterr().err.split())
     assert "FileNotFoundError" in error
     assert "REPORTS" not in error
-    assert ("Read this one at the top of the exercise" in error) == is_sandboxed
+    assert ("DATA_FILES" in error) == is_sandboxed
 
 
 def test_without_a_sandbox_a_class_runs_only_if_the_teacher_accepts_the_risk(
     solution_that_deletes_a_file, tmp_path, monkeypatch, capsys
 ):
     folder, thesis = solution_that_deletes_a_file
-    monkeypatch.setattr(sandbox, "_kernel_version", lambda: (4, 0))
+    monkeypatch.setattr(sandbox_command, "kernel_version", lambda: (4, 0))
     simulate = ["simulate", folder, "--seeds", "0-1", "--level", "1"]
     check_folder = ["check", "folder", folder, "--out", str(tmp_path / "out")]
     for words, status in ((simulate, 2), (["check", "pairs", folder], 2), (check_folder, 3)):
@@ -178,12 +227,12 @@ def test_server_that_lacks_a_library_gets_no_verdict(tmp_path):
 def test_sandbox_setup_refuses_to_run_outside_its_own_namespaces(tmp_path, monkeypatch):
     calls: list[tuple[object, ...]] = []
     monkeypatch.setattr(sandbox, "_call", lambda *words: calls.append(words))
-    for attempt in (sandbox.restrict_process, lambda: sandbox.enter_sandbox(sandbox.Sandbox(tmp_path, "host", {}), ())):
+    for attempt in (sandbox.restrict_process, lambda: sandbox.enter_sandbox(sandbox.Sandbox(tmp_path, "host", {}))):
         with pytest.raises(sandbox.EnclosureError, match="not running in its own namespaces"):
             attempt()
     monkeypatch.setattr(sandbox, "_require_enclosure", lambda: None)
     with pytest.raises(sandbox.EnclosureError, match="unshare"):
-        sandbox.enter_sandbox(sandbox.Sandbox(tmp_path, "host", {}), ())
+        sandbox.enter_sandbox(sandbox.Sandbox(tmp_path, "host", {}))
     assert [words[0] for words in calls] == ["unshare"]
 
 

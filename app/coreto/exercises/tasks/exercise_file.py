@@ -53,7 +53,7 @@ class ExerciseFile(NamedTuple):
     library: Helpers = NO_HELPERS
     """The modules that the task imports from its folder. Solutions may import them too."""
     data_files: DataFiles = ()
-    """The files that the task read when it was tried without any student's code. A class's sandbox shows them."""
+    """The files that the task declares, or read when it was tried without a student's code. The sandbox shows them."""
     is_sandboxed: bool = False
 
     def with_library(self) -> ExerciseFile:
@@ -132,10 +132,7 @@ def _advice(error: BaseException, report: Report | None, *, is_sandboxed: bool) 
     if isinstance(error, FrozenInstanceError):
         return _("The run and its events are read-only. Compute what you need from run.events.")
     if is_sandboxed and isinstance(error, FileNotFoundError):
-        return _(
-            "A class's sandbox hides your files, except those that the exercise reads before any solution runs. Read "
-            "this one at the top of the exercise, outside its functions."
-        )
+        return _('The sandbox hides your files. List this one in the exercise, as in `DATA_FILES = ["words.txt"]`.')
     if report is None or isinstance(error, NameError | OSError):
         return ""
     return _(

@@ -37,8 +37,8 @@ AIMED_RUNS = (draw_strikes,) * 2
 _PARAMETER_COUNTS = {"requests": 2, "check_report": 2, "check_end": 1}
 _NAME = re.compile(r"\w[\w-]{0,39}")
 
-files_read: set[Path] = set()
-"""The files that the teacher's code has opened for reading in this worker."""
+data_paths: set[Path] = set()
+"""The files that the task lists in `DATA_FILES`, and those that it has read in this worker."""
 
 
 def load_exercise(origin: str | ExerciseFile) -> Exercise:
@@ -49,6 +49,7 @@ def load_exercise(origin: str | ExerciseFile) -> Exercise:
         if not hasattr(module, name):
             origin.reject(_("The file is missing `{form}`.", form=form), line=None)
     _check_functions(origin, module)
+    data_paths.update(_declared_data(origin, module))
     text = _text(origin, module)
     levels = parse_levels(origin, module.LEVELS)
     attributes = {
@@ -101,7 +102,7 @@ def _open(real_paths: dict[Path, Path], /, file: str | Path | int, *arguments: A
     path = absolute(Path(os.fsdecode(file)))
     stream = open(real_paths.get(path, path), *arguments, **options)  # noqa: PTH123, SIM115
     if stream.readable():
-        files_read.add(path)
+        data_paths.add(path)
     return stream
 
 
@@ -146,6 +147,18 @@ def _check_functions(file: ExerciseFile, module: ModuleType) -> None:
             inspect.signature(getattr(module, name)).bind(*range(count))
         except (TypeError, ValueError):
             file.reject_form(name)
+
+
+def _declared_data(file: ExerciseFile, module: ModuleType) -> list[Path]:
+    names = getattr(module, "DATA_FILES", [])
+    line = file.line_of("DATA_FILES")
+    if not isinstance(names, list | tuple) or not all(isinstance(name, str) for name in names):
+        file.reject(_("Write {name} like this: `{form}`.", name="DATA_FILES", form='DATA_FILES = ["words.txt"]'), line)
+    paths = [absolute(Path(name)) for name in names]
+    for name, path in zip(names, paths, strict=True):
+        if not os.path.isfile(dict(file.data_files).get(path, path)):  # noqa: PTH113 -- it raises no error
+            file.reject(_("DATA_FILES lists {file}, which is not a file in the current folder.", file=name), line)
+    return paths
 
 
 def _text(file: ExerciseFile, module: ModuleType) -> str:

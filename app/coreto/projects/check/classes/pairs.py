@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from coreto.net.sandbox import enclosing_command, no_sandbox_sentence
+from coreto.net.sandbox_command import enclosing_command, no_sandbox_sentence
 from coreto.projects.check.dialects import outcome_of
 from coreto.projects.check.program_record import body_of
 from coreto.projects.check.programs.check_file import FILE, SubmissionError, read_check_file
@@ -50,6 +50,8 @@ def check_pairs(folder: Path, job: CheckJob, report_progress: ReportProgress) ->
     or the job needs a sandbox that this computer lacks."""
     clients, servers = _recipes(folder, report_progress)
     has_sandbox = bool(enclosing_command())
+    if len(clients.keys() | servers.keys()) == 1:  # one submission is not a class
+        job = msgspec.structs.replace(job, needs_sandbox=False)
     if job.needs_sandbox and not has_sandbox:
         raise SubmissionError(no_sandbox_sentence())
     at_once = (os.cpu_count() or 1) if has_sandbox else 1  # without namespaces, the pairs share the ports

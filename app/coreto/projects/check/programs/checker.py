@@ -28,14 +28,15 @@ from coreto.journal.sink import nowhere
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.config.addresses import free_base_port
 from coreto.net.own_address import LOOPBACK
-from coreto.net.sandbox import EnclosureError, restrict_process
+from coreto.net.sandbox import EnclosureError, memory_folder, restrict_process
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.net.tcp_ports import is_free
 from coreto.net.worker import Worker
 from coreto.projects.check.dialects import propose_dialect
 from coreto.projects.check.programs.client_steps import ClientSteps, RealCluster, chat_names_for
 from coreto.projects.check.programs.cpu_deadlines import TooSlowError, make_meter
-from coreto.projects.check.programs.launching import ProgramLauncher, build_program
+from coreto.projects.check.programs.hidden_commands import HiddenCommands
+from coreto.projects.check.programs.launching import ProgramLauncher, build_program, hidden_commands_of
 from coreto.projects.check.programs.network import CheckNetwork, ServiceRole, TcpSegment, listening_ports
 from coreto.projects.check.programs.operators import Operator, TypingOperator
 from coreto.projects.check.programs.program import Program
@@ -116,14 +117,17 @@ def run_check(
     recorder.on_step = on_step
     error_text = ""
     restrictions: list[str] = []
+    hidden_commands = hidden_commands_of(job)
     try:
         restrictions = restrict_process() if job.enclosed else [_("this machine's network and files")]
-        server = job.server and build_program(job.server, job, folder / "built-server", meter)
+        if job.enclosed and not job.is_submission:
+            folder = memory_folder(folder / "programs")
+        server = job.server and build_program(job.server, job, folder / "built-server", meter, hidden_commands)
         job = msgspec.structs.replace(
-            job, program=build_program(job.program, job, folder / "built", meter), server=server
+            job, program=build_program(job.program, job, folder / "built", meter, hidden_commands), server=server
         )
         if job.kind != "build":
-            with _open_resources(job, folder, recorder) as resources:
+            with _open_resources(job, folder, recorder, hidden_commands) as resources:
                 _CHECK_BY_KIND[job.kind](resources, make_operator)
     except (StuckError, TooSlowError) as error:
         # The partial record is still evaluated. Rules left without a verdict cite this reason.
@@ -139,9 +143,14 @@ def run_check(
         _("{count} processes", count=limits.processes),
         f"{limits.seconds:g} s",
     ]
+    if not error_text:
+        report = msgspec.structs.replace(report, verdicts=judge(RULES[job.kind], record, job.edition, job.only))
+    # A missing tool explains any failure. A program that did well without it keeps its verdicts.
+    if hidden_commands and (error_text or report.problems):
+        error_text = hidden_commands.complaint() or error_text
     return msgspec.structs.replace(
         report,
-        verdicts=() if error_text else judge(RULES[job.kind], record, job.edition, job.only),
+        verdicts=() if error_text else report.verdicts,
         record=record,
         dialect=propose_dialect(record),
         error_text=error_text,
@@ -152,13 +161,15 @@ def run_check(
 
 
 @contextmanager
-def _open_resources(job: CheckJob, folder: Path, recorder: CheckRecorder) -> Iterator[CheckResources]:
+def _open_resources(
+    job: CheckJob, folder: Path, recorder: CheckRecorder, hidden_commands: HiddenCommands | None
+) -> Iterator[CheckResources]:
     network = CheckNetwork() if job.enclosed else None
     context = make_context()
     with ExitStack() as exits:
         exits.callback(end_context, context)
         base_port = _base_port()
-        launcher = ProgramLauncher(job, folder, recorder, exits, network)
+        launcher = ProgramLauncher(job, folder, recorder, exits, network, hidden_commands)
         yield CheckResources(job, context, recorder, exits, base_port, launcher, network)
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import msgspec
 
 from coreto.launcher.supervision.spawn import run_child
-from coreto.net.sandbox import enclosing_command, no_sandbox_sentence
+from coreto.net.sandbox_command import enclosing_command, no_sandbox_sentence
 from coreto.net.threads import ThreadGroup
 from coreto.projects.check.programs.checker import run_check
 from coreto.projects.check.programs.report import CheckJob, CheckReport

@@ -50,7 +50,7 @@ def _rule_numbers(**last: int) -> frozenset[str]:
 FIRST_RULES = _rule_numbers(C=17, S=13, R=4, P=33)
 """The rules whose CSV columns come before `wrong`. Users' scripts find a column by
 its position, so the column of any later rule goes at the end."""
-_HEADINGS = {
+CSV_HEADINGS = {
     "group": N_("group"),
     "wrong": N_("wrong"),
     "fragile": N_("fragile"),
@@ -107,10 +107,10 @@ def subjects(groups: Sequence[GroupResults]) -> list[Subject]:
 def folder_csv(groups: Sequence[GroupResults], weights: Weights, *, excel: bool = False) -> str:
     """Return the results table as CSV. `excel` formats it for a spreadsheet, with translated headings."""
     rules = rules_in(groups)
-    name, *totals = _HEADINGS
+    name, *totals = CSV_HEADINGS
     columns = [name, *(rule for rule in rules if rule in FIRST_RULES), *totals]
     columns += [rule for rule in rules if rule not in FIRST_RULES]
-    heads = [_(_HEADINGS[column]) if excel and column in _HEADINGS else column for column in columns]
+    heads = [_(CSV_HEADINGS[column]) if excel and column in CSV_HEADINGS else column for column in columns]
     cells = [_cells(group, weights) for group in groups]
     return table_csv([heads, *([row.get(column) for column in columns] for row in cells)], excel=excel)
 
