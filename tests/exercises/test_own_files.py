@@ -16,7 +16,7 @@ from tests.support.program import environment
 
 WATCHER = """\
 import os, sys
-record = os.open(os.environ["OPENED"], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+record = os.open(OPENED, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 def watch(event, arguments):
     if event in ("open", "os.listdir", "os.scandir") and isinstance(arguments[0], str | os.PathLike):
         if sys._getframe(1).f_code.co_name.startswith("_rmtree"):
@@ -43,9 +43,10 @@ for name in ("../node.log", "notes.txt", {str(home / "Documents/0.txt")!r}):
     own = {"mine.py": solution, "rule.py": "", "conf/logging.conf": LOGGING_CONF}
     personal = {f"{folder}/{n}.txt": "private" for folder in ("Documents", "OneDrive/Thesis") for n in range(20)}
     write(home, own | personal | {"notes.txt": "private", "other.ini": "", "logs/node.log": "old", "bia.py": RIGHT})
-    write(tmp_path, {"temp/node.log": "private", "watcher/sitecustomize.py": WATCHER})
+    watcher = f"OPENED = {str(tmp_path / 'opened')!r}\n{WATCHER}"  # the sandbox passes on few variables
+    write(tmp_path, {"temp/node.log": "private", "watcher/sitecustomize.py": watcher})
     before = contents(home) | contents(temporary)
-    variables = {"OPENED": str(tmp_path / "opened"), "PYTHONPATH": str(tmp_path / "watcher")}
+    variables = {"PYTHONPATH": str(tmp_path / "watcher")}
     variables |= dict.fromkeys(("TMPDIR", "TEMP", "TMP"), str(temporary))
     command = [sys.executable, "-P", "-m", "coreto", "simulate", "mine.py", "--seeds", "0-1", "--jobs", "1", "--json"]
     output = subprocess.check_output(command, cwd=home, env=environment() | variables, timeout=100)
