@@ -27,7 +27,9 @@ def program() -> NoReturn:
         gc.set_threshold(COLLECT_AFTER)
         # A stop signal may arrive while this is loading.
         from coreto.cli import main
+        from coreto.launcher.program.parent_watch import watch_lifeline
 
+        watch_lifeline()
         stop_request.check()
         status = main()
     except KeyboardInterrupt:

@@ -1,10 +1,20 @@
 """Files for output: an existing file is never overwritten, and the user is told its new name."""
 
+import errno
 import stat
 
 import pytest
 
-from coreto.journal.new_file import check_picture, keep_beside, open_new, picture_path, write_new, write_new_parts
+from coreto.journal.new_file import (
+    check_picture,
+    complete_file,
+    keep_beside,
+    open_new,
+    picture_path,
+    write_new,
+    write_new_parts,
+    write_replacing,
+)
 from tests.support.systems import needs_file_modes, not_on_windows
 
 JOURNAL = '{"journal":"coreto","version":1}\n'
@@ -88,3 +98,19 @@ def test_private_file_is_readable_only_by_its_owner(tmp_path):
     for _ in range(2):
         write_new_parts(tmp_path / "a.txt", [f"{JOURNAL}{_}"], print, private=True)
     assert {stat.S_IMODE(file.stat().st_mode) for file in tmp_path.iterdir()} == {0o600}
+
+
+def test_failed_write_keeps_the_earlier_file_and_names_it(tmp_path):
+    (report := tmp_path / "report.html").write_text("earlier")
+    with pytest.raises(OSError, match=r"report\.html"), complete_file(report):
+        raise OSError(errno.ENOSPC, "full")
+    assert [file.read_text() for file in tmp_path.iterdir()] == ["earlier"]
+
+
+@not_on_windows("Windows has no Unix modes, and links need privileges")
+def test_replaced_report_keeps_its_mode_and_its_link(tmp_path):
+    (report := tmp_path / "report.html").write_text("earlier")
+    report.chmod(0o640)
+    (tmp_path / "link").symlink_to(report)
+    write_replacing(tmp_path / "link", "new")
+    assert (report.read_text(), report.stat().st_mode & 0o777, (tmp_path / "link").is_symlink()) == ("new", 0o640, True)

@@ -1,8 +1,9 @@
-"""Creates files with names that the user chose, and never overwrites an existing file.
+"""Writes the files that commands create. A file gets its name only when it is complete (`complete_file`).
 
-Journals, pictures and exports are written through this module. If the name is taken by an earlier file of the same
-*kind*, as its first bytes show, that file is renamed with a number: `run.jsonl` becomes `run.1.jsonl`. If it is of
-another kind, the user has probably mistyped the name, so the command fails and leaves the file alone.
+A report replaces the earlier one. Journals, pictures and exports never replace a file: if the name is taken by an
+earlier file of the same *kind*, as its first bytes show, that file is renamed with a number: `run.jsonl` becomes
+`run.1.jsonl`. If it is of another kind, the user has probably mistyped the name, so the command fails and leaves the
+file alone.
 """
 
 from __future__ import annotations
@@ -12,11 +13,12 @@ import filecmp
 import itertools
 import os
 import shutil
-import tempfile
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
+from coreto.journal.leftovers import leftovers_in, owner_tag
 from coreto.texts import _
 
 KIND_BYTES = 16
@@ -34,7 +36,7 @@ Notify = Callable[[str], None]
 
 
 def open_new(path: Path, first_bytes: bytes, notify: Notify, *, private: bool = False) -> BinaryIO:
-    """Open a new file whose content will start with `first_bytes`.
+    """Open a new file that others may read while it grows, and whose content will start with `first_bytes`.
 
     If a file with this name exists, it is renamed. If its first bytes differ from `first_bytes`, raise
     `FileExistsError` instead. Raise `OSError` if the new file cannot be opened. Only the owner can read a `private`
@@ -47,39 +49,82 @@ def open_new(path: Path, first_bytes: bytes, notify: Notify, *, private: bool = 
     return path.open("wb")
 
 
-def write_new(path: Path, text: str, notify: Notify) -> None:
-    """Write a file as `open_new` does, unless the file already has this content."""
-    content = text.encode()
-    if path.is_file() and path.stat().st_size == len(content) and path.read_bytes() == content:
-        return
-    with open_new(path, content, notify) as file:
-        file.write(content)
+@contextmanager
+def complete_file(path: Path, *, private: bool = False, keeps_earlier: Notify | None = None) -> Iterator[BinaryIO]:
+    """Yield a file that takes the place of `path` once the block has ended without an error. Otherwise nothing changes.
+    Any `OSError` names `path`.
 
-
-def write_new_parts(path: Path, parts: Iterable[str], notify: Notify, *, private: bool = True) -> None:
-    """Like `write_new`, for a file that is too long for the memory. It gets its name when it is complete, so if
-    `parts` raises an error, nothing has changed."""
-    if path.exists() and not path.is_file():  # a pipe or a device cannot be replaced
-        with path.open("wb") as file:
-            file.writelines(part.encode() for part in parts)
-        return
-    descriptor, name = tempfile.mkstemp(prefix=".coreto-", suffix=".part", dir=path.parent)
-    unfinished = Path(name)
+    With `keeps_earlier`, a different earlier file is renamed as in `open_new`, and that function is told its new name.
+    """
     try:
-        with os.fdopen(descriptor, "wb") as file:
-            for part in parts:
-                if not file.tell():
-                    _refuse_another_kind(path, part.encode())
-                file.write(part.encode())
-        if not (path.is_file() and filecmp.cmp(path, unfinished, shallow=False)):
-            # `open_new` renames an earlier file, and creates an empty one with the right permissions in its place.
-            with unfinished.open("rb") as written:
-                open_new(path, written.read(KIND_BYTES), notify, private=private).close()
-            if not private:
-                shutil.copymode(path, unfinished)
-            unfinished.replace(path.resolve())
+        if path.exists() and not path.is_file():  # a pipe or a device cannot be replaced
+            with path.open("wb") as device:
+                yield device
+            return
+        target = Path(os.path.realpath(path))
+        with _unfinished_file(target.parent, private=private) as unfinished:
+            with unfinished.open("wb") as file:
+                yield file
+                file.flush()
+                os.fsync(file.fileno())  # a network share may report a full disk only now
+            if keeps_earlier is None:
+                _replace(unfinished, target)
+            elif not (path.is_file() and filecmp.cmp(path, unfinished, shallow=False)):
+                with unfinished.open("rb") as written:
+                    open_new(path, written.read(KIND_BYTES), keeps_earlier, private=private).close()
+                unfinished.replace(os.path.realpath(path))
+    except OSError as error:
+        if error.errno is not None and not isinstance(error, BrokenPipeError):
+            error.filename, error.filename2 = str(path), None
+        raise
+
+
+def write_replacing(path: Path, content: str | bytes) -> None:
+    """Write a whole file in place of any earlier one; raise `OSError` if that fails."""
+    with complete_file(path) as file:
+        file.write(content.encode(errors="replace") if isinstance(content, str) else content)
+
+
+def write_new(path: Path, text: str, notify: Notify) -> None:
+    """Write a whole file, and keep a different earlier one under another name; raise `OSError` if that fails."""
+    write_new_parts(path, [text], notify, private=False)
+
+
+def write_new_parts(path: Path, parts: Iterable[str | bytes], notify: Notify, *, private: bool = True) -> None:
+    """Like `write_new`, for a file that is too long for the memory. If `parts` raises an error, nothing has changed."""
+    with complete_file(path, private=private, keeps_earlier=notify) as file:
+        for number, part in enumerate(parts):
+            content = part.encode() if isinstance(part, str) else part
+            if number == 0:
+                _refuse_another_kind(path, content)
+            file.write(content)
+
+
+@contextmanager
+def _unfinished_file(folder: Path, *, private: bool) -> Iterator[Path]:
+    """Yield the path of a new hidden file, and remove it afterwards if it is still there."""
+    for leftover in leftovers_in(folder):
+        with suppress(OSError):
+            leftover.unlink()
+    path = folder / f".coreto-{owner_tag()}{os.urandom(4).hex()}.part"
+    path.touch(_PRIVATE if private else _PUBLIC, exist_ok=False)
+    try:
+        yield path
     finally:
-        unfinished.unlink(missing_ok=True)
+        path.unlink(missing_ok=True)
+
+
+def _replace(finished: Path, target: Path) -> None:
+    if target.exists():
+        target.open("ab").close()  # raises an error if the user has made it read-only
+        with suppress(OSError):  # some file systems have no modes
+            shutil.copymode(target, finished)
+    try:
+        finished.replace(target)
+    except OSError as error:
+        if error.errno != errno.EBUSY:
+            raise
+        shutil.copyfile(finished, target)  # a file that is mounted into a container can only be rewritten
 
 
 def check_picture(path: Path) -> None:

@@ -59,6 +59,7 @@ from coreto.net.crash_log import explain
 from coreto.net.malloc_tuning import TRIM_SECONDS, give_memory_back
 from coreto.net.sockets import AddressError, end_context, make_context
 from coreto.net.threads import ThreadError, escalate
+from coreto.store.temporary_folders import temporary_folder
 from coreto.texts import ExplainedError, _
 
 if TYPE_CHECKING:
@@ -101,7 +102,7 @@ class Cluster:
     def __init__(self, description: ClusterDescription, outputs: ClusterOutputs) -> None:
         self._temporary_folder: tempfile.TemporaryDirectory[str] | None = None
         if description.data is None:
-            self._temporary_folder = tempfile.TemporaryDirectory(prefix="coreto-")
+            self._temporary_folder = temporary_folder("cluster")
             self.folder = DataFolder(Path(self._temporary_folder.name))
         else:
             self.folder = DataFolder(description.data)

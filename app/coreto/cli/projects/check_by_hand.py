@@ -7,7 +7,6 @@ Usually the checker drives that client through an *operator*, an object that typ
 from __future__ import annotations
 
 import sys
-import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
@@ -17,6 +16,7 @@ from coreto.projects.check.programs.checker import run_check
 from coreto.projects.check.programs.recorder import CheckRecorder
 from coreto.projects.check.programs.report import CheckJob, CheckReport
 from coreto.projects.check.programs.typed_answers import Goal
+from coreto.store.temporary_folders import temporary_folder
 from coreto.texts import _
 
 PERSON_SECONDS = 300.0
@@ -85,7 +85,7 @@ class PersonOperator:
 
 
 def check_by_hand(job: CheckJob) -> CheckReport:
-    with tempfile.TemporaryDirectory(prefix="coreto-check-", ignore_cleanup_errors=True) as folder:
+    with temporary_folder("check") as folder:
         return run_check(job, Path(folder), PersonOperator)
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import argparse
 import sys
-import tempfile
 import threading
 from contextlib import suppress
 from pathlib import Path
@@ -23,6 +22,7 @@ from coreto.exercises.submissions.archives import ArchiveError, archive_ending
 from coreto.exercises.submissions.folders import RESULTS_MARKER
 from coreto.journal.event import Event
 from coreto.journal.file import JournalFile
+from coreto.journal.new_file import write_replacing
 from coreto.launcher.program import signals, stop_request
 from coreto.output.control_characters import write_lines
 from coreto.output.json_data import as_json
@@ -46,6 +46,7 @@ from coreto.projects.check.system.record import Record, encode_record, read_reco
 from coreto.projects.check.system.report import SystemReport, judge
 from coreto.projects.tap.corrections import NO_CORRECTIONS, Corrections
 from coreto.projects.tap.files import CORRECTIONS_FILE, read_corrections
+from coreto.store.temporary_folders import temporary_folder
 from coreto.texts import _
 from coreto.texts.toml_file import read_toml_file
 from coreto.texts.user_text import file_in
@@ -166,7 +167,7 @@ def _check_system(path: Path, options: argparse.Namespace) -> tuple[GroupResults
     setup = msgspec.structs.replace(setup, edition=setup.edition.with_members(_member_count(path.name, options)))
     if not (path.is_dir() or (path.is_file() and archive_ending(path))):
         raise SubmissionError(_("{folder} is neither a folder nor an archive.", folder=options.folder))
-    with tempfile.TemporaryDirectory(prefix="coreto-group-", ignore_cleanup_errors=True) as scratch:
+    with temporary_folder("group") as scratch:
         project = open_project(path, Path(scratch), options.part)
         if not options.file and project.compose is None:
             raise SubmissionError(
@@ -207,7 +208,7 @@ def _judge_and_save(
     """Judge a record, and return the report with pictures of its verdicts. Save the record in `folder`, and beside it
     the *replay*: a journal of the run, for `coreto open`."""
     try:
-        (folder / RECORD).write_bytes(encode_record(record))
+        write_replacing(folder / RECORD, encode_record(record))
         (folder / REPLAY).unlink(missing_ok=True)
         if not record.entries:
             return judge(record, edition)

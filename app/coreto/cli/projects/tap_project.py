@@ -11,6 +11,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
+from itertools import chain
 from pathlib import Path
 
 import msgspec
@@ -21,7 +22,7 @@ from coreto.cli.statuses import DONE, FAILED, CommandError
 from coreto.cli.viewing.journal_output import header, journal_to
 from coreto.commands.tap import TappedProject, wait
 from coreto.journal.event import Event
-from coreto.journal.new_file import open_new, write_new
+from coreto.journal.new_file import write_new, write_new_parts
 from coreto.journal.sink import Sink
 from coreto.launcher.program.signals import stop_interrupting
 from coreto.projects.compose.builds import BuildError, BuildProgress
@@ -207,9 +208,7 @@ def _save(spool: Spool, title: str, path: Path) -> list[str]:
             write_new(path, write_page(spool.latest(), title), notices.append)
             return [*notices, _("The run was saved to {file}, which opens in any browser.", file=path)]
         header_line = msgspec.json.encode(header("tap")) + b"\n"
-        with open_new(path, header_line, notices.append, private=True) as file:
-            file.write(header_line)
-            file.writelines(spool.lines())
+        write_new_parts(path, chain([header_line], spool.lines()), notices.append)
     except (OSError, ValueError) as error:
         reason = getattr(error, "strerror", None) or error
         error_text = _("The file {file} cannot be written ({error}): choose another name.", file=path, error=reason)

@@ -18,6 +18,7 @@ from coreto.exercises.submissions.projects import ProjectRules
 from coreto.exercises.submissions.roster import NO_NODE, Entry, graded_instead_of, with_rivals
 from coreto.exercises.trace import Failure
 from coreto.exercises.workers.class_verdicts import NOT_JUDGED, FileVerdict
+from coreto.journal.new_file import write_replacing
 from coreto.projects.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import reason_of, with_home
@@ -114,6 +115,6 @@ def _output_path(value: str | None) -> Path | None:
 
 def _write(path: Path, text: str) -> None:
     try:
-        path.write_text(text, "utf-8", "replace", newline="")
+        write_replacing(path, text)
     except OSError as error:
         raise CommandError(_("I can't write {file}: {reason}.", file=path, reason=reason_of(error)), USAGE) from None

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import glob
 import os
-import tempfile
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from enum import Enum, auto
@@ -40,6 +39,7 @@ from coreto.exercises.submissions.archives import (
 from coreto.exercises.submissions.download import Upload, is_build_output, uploads_in
 from coreto.exercises.submissions.folders import FOLDERS_MAX, RESULTS_MARKER, files_in, is_litter, natural_sort_key
 from coreto.exercises.workers.class_verdicts import Submission
+from coreto.store.temporary_folders import temporary_folder
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import UnreadableError, reason_of, with_home
 
@@ -230,7 +230,7 @@ def _unused_folder(folder: Path, name: Path) -> ClassFile:
 def _read_archive(path: Path, name: Path, nesting: int) -> list[ClassFile]:
     if nesting > NESTING_MAX:
         raise ArchiveError(_("{file} is nested in too many archives. Unpack it yourself.", file=path.name))
-    with tempfile.TemporaryDirectory(prefix="coreto-class-", ignore_cleanup_errors=True) as scratch:
+    with temporary_folder("class") as scratch:
         folder = Path(scratch, "files")
         unstorable_names: list[str] = []
         unpack(path, folder, unstorable_names.append)

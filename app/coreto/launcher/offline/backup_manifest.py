@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import tempfile
 from contextlib import suppress
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from coreto.launcher.offline.backup_copies import verify_copy
 from coreto.store.copies import FileSummary, file_checksum
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME
+from coreto.store.temporary_folders import temporary_folder
 from coreto.texts import _
 from coreto.wire.codec import MALFORMED
 from coreto.wire.log import Epoch, Position
@@ -136,7 +136,7 @@ def rebuild_manifest(source: Path) -> Manifest:
     if not files and '"servers"' not in _read_text(source):  # another program's file with the same name
         raise _no_backup_error(source)
     summaries: dict[str, FileSummary] = {}
-    with tempfile.TemporaryDirectory(prefix="coreto-") as scratch:
+    with temporary_folder("backup") as scratch:
         for file in files:
             with suppress(StoreError):
                 if copy := verify_copy(file, Path(scratch)):

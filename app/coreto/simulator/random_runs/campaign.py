@@ -20,6 +20,7 @@ import msgspec
 
 from coreto.journal.new_file import Notify
 from coreto.journal.sink import Sink
+from coreto.net.threads import ThreadGroup
 from coreto.simulator.random_runs.run import SeedReport, run
 from coreto.simulator.random_runs.shrink import shrink, write_failure
 
@@ -67,7 +68,7 @@ def _in_processes(tasks: Iterator[Task], jobs: int) -> Iterator[SeedReport]:
     context = multiprocessing.get_context("spawn")
     with (
         _safe_path(),
-        ProcessPoolExecutor(jobs, mp_context=context, initializer=_leave_interrupts_to_the_parent) as pool,
+        ProcessPoolExecutor(jobs, mp_context=context, initializer=_prepare_worker) as pool,
     ):
         try:
             # A range may have millions of seeds, so only the next few are submitted.
@@ -101,9 +102,18 @@ def _safe_path() -> Iterator[None]:
             del os.environ["PYTHONSAFEPATH"]
 
 
-def _leave_interrupts_to_the_parent() -> None:
+def _prepare_worker() -> None:
     # The terminal sends Ctrl-C to every process. Only the parent should react, by ending the children.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    ThreadGroup().start("parent", _exit_with_parent)
+
+
+def _exit_with_parent() -> None:
+    """After the parent was killed, the pool's queue would keep this process waiting for good."""
+    parent = multiprocessing.parent_process()
+    assert parent is not None
+    parent.join()
+    os._exit(1)
 
 
 def save_failure(report: SeedReport, folder: Path, notify: Notify) -> Path | None:

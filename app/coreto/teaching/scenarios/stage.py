@@ -6,7 +6,6 @@ oversleeps, and a `Deadline` grows with these *stalls*. A deadline of 30 s grows
 
 from __future__ import annotations
 
-import tempfile
 import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -35,6 +34,7 @@ from coreto.net.own_address import LOOPBACK
 from coreto.net.sockets import AddressError, Context, make_context
 from coreto.net.threads import ThreadGroup
 from coreto.store.server import ServerStore
+from coreto.store.temporary_folders import temporary_folder
 from coreto.teaching.scenarios.evidence import StoredEntry
 from coreto.teaching.scenarios.model import ClusterPart
 from coreto.teaching.scenarios.patterns import matches_event
@@ -109,7 +109,7 @@ class ScenarioCluster:
         """Start the cluster; raise `StartError` or `AddressError` if that is impossible."""
         with ExitStack() as exits:
             exits.callback(self.context.term)
-            temporary = tempfile.TemporaryDirectory(prefix="coreto-scenario-", ignore_cleanup_errors=True)
+            temporary = temporary_folder("scenario")
             self._folder = Path(exits.enter_context(temporary))
             exits.callback(self.stop)
             self._start()

@@ -22,6 +22,7 @@ from coreto.projects.check.programs.check_file import FILE, SubmissionError, rea
 from coreto.projects.check.programs.report import CheckJob, CheckReport, Recipe
 from coreto.projects.check.programs.runner import run_enclosed
 from coreto.projects.check.rules.rule import MARKS, Result
+from coreto.store.temporary_folders import temporary_folder
 from coreto.texts import _
 from coreto.texts.toml_file import TomlError
 from coreto.wire.names import printable
@@ -56,7 +57,7 @@ def check_pairs(folder: Path, job: CheckJob, report_progress: ReportProgress) ->
         raise SubmissionError(no_sandbox_sentence())
     at_once = (os.cpu_count() or 1) if has_sandbox else 1  # without namespaces, the pairs share the ports
     with (
-        tempfile.TemporaryDirectory(prefix="coreto-builds-", ignore_cleanup_errors=True) as builds,
+        temporary_folder("builds") as builds,
         ThreadPoolExecutor(at_once) as workers,
     ):
 

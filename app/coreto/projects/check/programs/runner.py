@@ -18,6 +18,7 @@ from coreto.net.sandbox_command import enclosing_command, no_sandbox_sentence
 from coreto.net.threads import ThreadGroup
 from coreto.projects.check.programs.checker import run_check
 from coreto.projects.check.programs.report import CheckJob, CheckReport
+from coreto.store.temporary_folders import temporary_folder
 from coreto.texts import _, activate
 
 JOB_FILE = "job.json"
@@ -36,7 +37,7 @@ def run_enclosed(job: CheckJob, show_step: Callable[[str], None] = lambda text: 
     if job.needs_sandbox and not command_prefix:
         return CheckReport(job.kind, job.seed, error_text=no_sandbox_sentence())
     job = msgspec.structs.replace(job, enclosed=bool(command_prefix))
-    with tempfile.TemporaryDirectory(prefix="coreto-check-", ignore_cleanup_errors=True) as name:
+    with temporary_folder("check") as name:
         folder = Path(name)
         (folder / JOB_FILE).write_bytes(msgspec.json.encode(job))
         limit = job.limits.seconds * TIME_LIMIT_FACTOR
@@ -65,5 +66,6 @@ def run_prepared(folder: Path) -> None:
     """Run the check that is described in a folder, and write the report there."""
     job = msgspec.json.decode((folder / JOB_FILE).read_bytes(), type=CheckJob)
     activate(job.language)
+    tempfile.tempdir = str(folder)  # so that the checker's own temporary files go with the job's, even if it is killed
     report = run_check(job, folder, on_step=lambda text: (folder / STEP_FILE).write_text(text, "utf-8"))
     (folder / REPORT_FILE).write_bytes(msgspec.json.encode(report))

@@ -9,6 +9,7 @@ from typing import Annotated, Any
 
 import msgspec
 
+from coreto.journal.new_file import write_replacing
 from coreto.projects.check.classes.group import Report
 from coreto.projects.check.program_record import ProgramMessage, body_of, topic_of
 from coreto.projects.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
@@ -51,7 +52,7 @@ class FormatError(Exception):
 def write_file(path: Path, text: str, report_progress: Callable[[str], None] | None = None) -> None:
     """Write a report to a file; raise `FormatError` if that fails."""
     try:
-        path.write_text(text, "utf-8", "replace", newline="")
+        write_replacing(path, text)
     except OSError as error:
         raise FormatError(_("{file} cannot be written: {reason}", file=path, reason=reason_of(error))) from None
     if report_progress:

@@ -9,7 +9,6 @@ record. `Recording.replay` later passes the saved inputs to a new tap, for examp
 
 from __future__ import annotations
 
-import tempfile
 import zlib
 from collections.abc import Iterable
 from pathlib import Path
@@ -24,6 +23,7 @@ from coreto.projects.check.system.traffic import Traffic
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.files import read_protos
 from coreto.projects.tap.tap import Tap
+from coreto.store.temporary_folders import temporary_folder
 from coreto.texts import ExplainedError, _
 
 FILE = "system.record"
@@ -156,7 +156,7 @@ class Recording:
         self._bytes = 0
         self.log_line_count = 0
         # `read_protos` reads from the disk. Each file gets a folder of its own, because two may have the same name.
-        with tempfile.TemporaryDirectory(prefix="coreto-protos-") as folder:
+        with temporary_folder("protos") as folder:
             for index, (file, text) in enumerate(record.protos.items()):
                 (Path(folder) / str(index)).mkdir()
                 (Path(folder) / str(index) / (Path(file).stem + ".proto")).write_bytes(text)
