@@ -1,8 +1,9 @@
-"""Versions 2 and 3 of the journal keep working. Their files are of small tapped systems, and are never made anew."""
+"""Versions 2, 3 and 7 of the journal keep working. Their files are of small tapped systems, and are never made anew."""
 
 import lzma
 from pathlib import Path
 
+from coreto.journal.events import TableChanged
 from coreto.journal.file import read_journal
 from coreto.views.event_descriptions import describe_event
 from coreto.views.picture.draw import draw_text
@@ -30,3 +31,13 @@ def test_message_classifications_in_a_version_3_journal_are_still_readable(tmp_p
     assert (header.version, {event.act for event in read}) == (3, {"rank", "time", "publish", "copy"})
     assert [event.reading.rank for event in read if event.act == "rank"] == [0, 1]
     assert sum(len(event.reading.posts) for event in read if event.peer == "beta") == 7
+
+
+def test_table_in_a_version_7_journal_is_still_readable(tmp_path):
+    path = tmp_path / "journal.jsonl"
+    path.write_bytes(lzma.decompress((Path(__file__).with_name("files") / "journal-format-7.jsonl.xz").read_bytes()))
+    header, events = read_journal(path)
+    table = [event for event in events if isinstance(event, TableChanged)][-1]
+    (ranks,) = (row.cells for row in table.table.rows if row.name == "rank")
+    assert (header.version, {name: cell.value for name, cell in ranks.items()}) == (7, {"s1": 1, "s2": 2, "s3": 2})
+    assert describe_event(table).startswith("Disagree: rank.")

@@ -8,6 +8,7 @@ from coreto.journal.events import (
     Announced,
     Applied,
     BrokerOpened,
+    CaptureChanged,
     ClockCorrected,
     ClockJumped,
     ClockReading,
@@ -47,11 +48,13 @@ from coreto.journal.events import (
     SnapshotChanged,
     StreamTrouble,
     Suspected,
+    TableChanged,
     TablesDiscarded,
     TimerSet,
     Violated,
     VoterMissing,
 )
+from coreto.journal.table_events import Cell, Row, Table
 from coreto.journal.traffic_events import AppliedEntry, Item, LoggedEntry
 
 EXAMPLES = [
@@ -103,6 +106,10 @@ EXAMPLES = [
     Inferred(role="cluster", what="lamport", value="clock", reason="follows"),
     CoordinatorNamed(role="server", name="a", coordinator="b", how="named", topic="servers", message="m7"),
     Found(role="cluster", finding="exited", key="exited-1", names=("a",), fields={"status": "1"}, lines=("Error",)),
+    TableChanged(
+        role="cluster", table=Table(("a", "b"), (), (Row("rank", "agree", {"a": Cell(1, 2.0, "m7"), "b": None}),))
+    ),
+    CaptureChanged(role="cluster", state="behind"),
     Logged(role="server", name="a", text="listening"),
     TablesDiscarded(role="server", name="a", reason="damaged", table="topics"),
     LogRepaired(role="server", name="a"),

@@ -27,6 +27,7 @@ from coreto.faults.roles import Kill, Pause, Restart, Resume, RoleFault
 from coreto.journal.event import Event
 from coreto.journal.event_sentences import sentence_for_code
 from coreto.journal.events import Sent
+from coreto.journal.table_sentences import describe_verdicts
 from coreto.journal.tapped_sentences import ROLE_NAMES
 from coreto.launcher.program.desktop import opened_sentence
 from coreto.output.results import Column, Done, Leave, Result, Rows
@@ -145,7 +146,12 @@ class TappedProject:
     def findings(self) -> Done | Rows:
         summary = self.summary()
         findings = summary.findings
-        coverage = [*describe_examined(summary), *summary.unexamined, *summary.problems]
+        coverage = [
+            *describe_verdicts(summary.table),
+            *describe_examined(summary),
+            *summary.unexamined,
+            *summary.problems,
+        ]
         if not findings:
             return Done(" ".join([describe_no_finding(summary), *coverage]))
         rows = tuple((finding.time, f"{'≈ ' * finding.inferred}{finding.text}", finding.cure) for finding in findings)

@@ -1,4 +1,5 @@
-"""Picks out what a running tap prints at once: each new finding, and each change of coordinator."""
+"""Picks out what a running tap prints at once: each new finding, each change of coordinator, and
+the state of the capture."""
 
 from __future__ import annotations
 
@@ -7,41 +8,76 @@ import sys
 from collections import deque
 from collections.abc import Hashable, Iterable
 
+from msgspec.structs import replace
+
 from coreto.journal.event import Event
-from coreto.journal.events import CoordinatorNamed, Found
+from coreto.journal.events import CaptureChanged, CoordinatorNamed, Found
 from coreto.output.control_characters import visible, write_lines
 from coreto.output.line_wrapping import fit_line
 from coreto.views.event_descriptions import describe_event
 
 NEWS_MAX = 100
 """Maximum events that wait for `take`."""
-FINDINGS_REMEMBERED = 2_000
 
 
 class TapNews:
-    """Collects the news. The live tap may repeat its events from the beginning, and those are no news again."""
+    """Collects the news. `record` and `take` may be called from different threads."""
 
     def __init__(self) -> None:
         self._unreported: deque[Event] = deque(maxlen=NEWS_MAX)
-        self._reported_findings: deque[Hashable] = deque(maxlen=FINDINGS_REMEMBERED)
+        self._standing: dict[str, Found] = {}
+        """The findings that were printed and still hold, by their key."""
+        self._repeated: dict[str, Found] | None = None
+        """While a new tap repeats the stream: its findings so far."""
         self._announcement: CoordinatorNamed | None = None
+        self._capture_state = "waiting"
+
+    def start_again(self) -> None:
+        """Note that the events until the next `take` repeat the stream from its beginning. Only what has changed in
+        the end is news."""
+        self._repeated = {}
 
     def record(self, event: Event) -> None:
         if isinstance(event, Found):
-            # Later events only update the count. A finding that is withdrawn and comes back has another time.
-            identity = (event.finding, event.names, event.at, event.fields.get("port"), event.on)
-            if identity not in self._reported_findings:
-                self._reported_findings.append(identity)
-                self._unreported.append(event)
+            self._on_finding(event)
         elif isinstance(event, CoordinatorNamed):
             previous = self._announcement
             if previous is None or (event.time > previous.time and event.coordinator != previous.coordinator):
                 self._announcement = event
                 self._unreported.append(event)
+        elif isinstance(event, CaptureChanged):
+            self._on_capture_state(event)
+
+    def _on_finding(self, event: Found) -> None:
+        standing = self._standing if self._repeated is None else self._repeated
+        earlier = standing.get(event.key)
+        if event.on:
+            standing[event.key] = earlier or event  # later events only update the count
+        else:
+            standing.pop(event.key, None)
+        if self._repeated is None and event.on != bool(earlier):
+            self._unreported.append(event if earlier is None else replace(earlier, on=False))
+
+    def _on_capture_state(self, event: CaptureChanged) -> None:
+        if event.state == "lost":
+            self._unreported.append(event)
+        elif event.state != self._capture_state:
+            self._capture_state = event.state
+            self._unreported.append(event)
 
     def take(self) -> list[str]:
         """Return a sentence for each event since the last call."""
+        if self._repeated is not None:
+            before = {_identity(event): event for event in self._standing.values()}
+            after = {_identity(event): event for event in self._repeated.values()}
+            self._unreported += [replace(event, on=False) for key, event in before.items() if key not in after]
+            self._unreported += [event for key, event in after.items() if key not in before]
+            self._standing, self._repeated = self._repeated, None
         return [describe_event(self._unreported.popleft()) for _number in range(len(self._unreported))]
+
+
+def _identity(finding: Found) -> Hashable:
+    return finding.finding, finding.names, finding.fields.get("port")
 
 
 def print_news(sentences: Iterable[str]) -> None:

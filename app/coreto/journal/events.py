@@ -22,7 +22,8 @@ from coreto.journal.election_events import (
     Suspected,
 )
 from coreto.journal.event import Event
-from coreto.journal.tapped_events import CoordinatorNamed, Found, HostSeen, Inferred
+from coreto.journal.table_events import TableChanged
+from coreto.journal.tapped_events import CaptureChanged, CoordinatorNamed, Found, HostSeen, Inferred
 from coreto.journal.traffic_events import Applied, LogChanged, Logged, Received, Sent, TimerSet
 from coreto.texts import NO_FIELDS, Sentence
 
@@ -32,6 +33,7 @@ __all__ = [
     "AnyEvent",
     "Applied",
     "BrokerOpened",
+    "CaptureChanged",
     "ClockCorrected",
     "ClockJumped",
     "ClockReading",
@@ -72,6 +74,7 @@ __all__ = [
     "SnapshotChanged",
     "StreamTrouble",
     "Suspected",
+    "TableChanged",
     "TablesDiscarded",
     "TimerSet",
     "Violated",
@@ -320,7 +323,7 @@ class RoleStarted(Event, frozen=True, kw_only=True, tag="role_started"):
 
 class RoleEnded(Event, frozen=True, kw_only=True, tag="role_ended"):
     """Reports that a role stopped. `reason`: killed (on purpose), crashed, exited (a container, with status 0),
-    disconnected (a coordinator in a capture, which doesn't show why), stays_down (after a restart, the role would only
+    disconnected (a program in a capture, which doesn't show why), stays_down (after a restart, the role would only
     halt again), or removed (a lab does not need this server)."""
 
     name: str
@@ -401,6 +404,8 @@ AnyEvent = (
     | HostSeen
     | Inferred
     | CoordinatorNamed
+    | TableChanged
+    | CaptureChanged
     | Found
     | Logged
 )

@@ -82,6 +82,13 @@ FINDINGS = {
         "Two servers claim to be the coordinator: {peer} announced itself while {host} was still running, and there "
         "is no sign that {host} stepped down."
     ),
+    "follows_other": N_("The servers disagree on the coordinator: {host} follows {one}, but {peer} follows {other}."),
+    "clocks_differ": N_("{host}'s clock is {seconds} s ahead of {peer}'s, and the two are not converging."),
+    "same_rank": N_("{host} and {peer} both have rank {rank}."),
+    "wrongly_listed": N_("{host} is running, but the reference leaves it off its list."),
+    "channels_differ": N_("{host} does not list the channel “{channel}”, which {peer} has listed for {seconds} s."),
+    "received_again": N_("{host} receives each chat message {receipts} times."),
+    "keeps_refusing": N_("{host} keeps refusing “{kind}” requests."),
     "no_heartbeat": N_("{host} never sent a heartbeat to {peer}."),
     "unheard": N_("{host} published on “{topic}”, but {peer} did not forward it to any subscriber."),
     "clock_fell": N_("{host}'s Lamport timestamp dropped from {before} to {after} in messages to {peer}."),
@@ -114,6 +121,9 @@ _CAUSES = {
     ("not_copied", "shared_address"): N_(
         "Accepted messages that were not seen to reach every server: {count}. The first is “{text}”."
     ),
+    ("wrongly_listed", "down"): N_("{host} has been down for over {seconds} s, but the reference still lists it."),
+    ("follows_other", "down"): N_("{host} still follows {peer}, which is down."),
+    ("keeps_refusing", "channel"): N_("{host} keeps refusing messages for “{channel}”, which {peer} accepts."),
     ("wrong_topic", "spelling"): N_(
         "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic; the publications use “{word}”."
     ),
@@ -306,7 +316,20 @@ _FIXES = {
             "winner on the topic “servers”."
         ),
     ),
-    "not_copied": (N_("Send every accepted message to every other server."),),
+    "not_copied": (
+        N_("Send every accepted message to every other server, and make a server that starts fetch what it missed."),
+    ),
+    "follows_other": (N_("Make every server subscribe to the announcements and accept the announced coordinator."),),
+    "clocks_differ": (
+        N_("Check that each server asks the coordinator for the time, and the sign and unit of its correction."),
+    ),
+    "same_rank": (N_("Make the reference remember each name's rank, and give a new name a rank that is not in use."),),
+    "wrongly_listed": (
+        N_("Make the reference list a server for as long as its heartbeats arrive, and remove it when they stop."),
+    ),
+    "channels_differ": (N_("Copy each new channel to every server, and make a server that starts fetch them all."),),
+    "received_again": (N_("Publish a message only on the server that got the request, and only once."),),
+    "keeps_refusing": (N_("Read the reason in {host}'s reply. It may lack data that the other servers have."),),
     "two_coordinators": (N_("Make every server subscribe to the announcements and accept the announced coordinator."),),
     "no_heartbeat": (N_("Make {host} keep sending heartbeats for as long as it runs."),),
     "unheard": (

@@ -26,6 +26,16 @@ class HostSeen(Event, frozen=True, kw_only=True, tag="host_seen"):
     corrected: bool = False
     alias: str = ""
     """The name that the host gives itself in its messages."""
+    former: str = ""
+    """A name under which some of its sockets were reported before. Earlier events with that name are about it too."""
+    is_socket: bool = False
+    """Whether it stands for all sockets whose programs are unknown. It is no program."""
+
+
+class CaptureChanged(Event, frozen=True, kw_only=True, tag="capture_changed"):
+    """Reports how a live capture is doing. `state`: waiting (for traffic), reading, behind, or lost (some packets)."""
+
+    state: str
 
 
 class Inferred(Event, frozen=True, kw_only=True, tag="inferred"):
@@ -76,5 +86,7 @@ class Found(Event, frozen=True, kw_only=True, tag="found"):
 
 def is_tapped(events: Iterable[Event]) -> bool:
     """Whether these are the events of a tapped system, and not of Coreto's own cluster."""
-    first = next((event for event in events if isinstance(event, HostSeen | Message)), None)
-    return isinstance(first, HostSeen) or bool(first and first.pattern)  # only tapped messages have a `pattern`
+    first = next((event for event in events if isinstance(event, HostSeen | CaptureChanged | Message)), None)
+    if isinstance(first, Message):
+        return bool(first.pattern)  # only tapped messages have a `pattern`
+    return first is not None

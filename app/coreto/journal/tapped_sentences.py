@@ -28,9 +28,18 @@ ROLE_GUESSES = {
     "only_subscribes": N_("it only subscribes"),
     "several": N_("its sockets belong to several roles"),
     "unclear": N_("its sockets match no role"),
-    "unjoined": N_("it is a socket on a shared address that could not be matched to a program"),
+    "unjoined": N_("these sockets could not be matched to a program"),
     "silent": N_("it had no visible ZeroMQ connections"),
     "corrected": N_("check.toml says so"),
+}
+CAPTURE_STATES = {
+    "waiting": N_("Waiting for ZeroMQ traffic: the capture is delivering none."),
+    "reading": N_("Reading ZeroMQ traffic."),
+    "behind": N_(
+        "The traffic arrives faster than the tap can decode it. What you see is delayed, and the capture may lose "
+        "packets."
+    ),
+    "lost": N_("The capture lost packets. The tap resumed after the gap, so some messages were not read."),
 }
 GUESSES = {
     "follows": N_("it increases on every connection, and jumps when a higher value arrives"),

@@ -76,6 +76,8 @@ class Reading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, gc=
     """Whether a reply refuses a request to publish, or one for the time."""
     posts: tuple[str, ...] = ()
     """The `message` of each request to publish whose text reaches a server here for the first time."""
+    lags_behind: int = 0
+    """An earlier Lamport timestamp that the message's own should have exceeded, and does not."""
 
 
 class Sent(Message, frozen=True, kw_only=True, tag="sent"):

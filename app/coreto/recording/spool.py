@@ -5,7 +5,7 @@ from __future__ import annotations
 import tempfile
 import threading
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from operator import attrgetter
 from typing import IO
@@ -22,6 +22,8 @@ TRAFFIC_MAX = 200_000
 """Maximum `Traffic` events (messages, and lines that containers printed) that `latest` returns; a browser can hold no
 more."""
 
+_encode_lines = msgspec.json.Encoder().encode_lines
+
 
 class Spool:
     """The lines of a journal, without its header, in a file that the system deletes even after a crash. Thread-safe."""
@@ -36,16 +38,19 @@ class Spool:
         dropped."""
 
     def record(self, event: Event) -> None:
-        line = msgspec.json.encode(event) + b"\n"
+        self.record_all([event])
+
+    def record_all(self, events: Sequence[Event]) -> None:
+        lines = _encode_lines(events)
         with self._lock:
-            if self._last_line or self._file.closed:
+            if self._last_line or self._file.closed or not events:
                 return
             with suppress(OSError):
-                if self._size + len(line) <= self._bytes_max:
-                    self._size += self._file.write(line)
+                if self._size + len(lines) <= self._bytes_max:
+                    self._size += self._file.write(lines)
                     return
             self._last_line = (
-                msgspec.json.encode(JournalFull(role="cluster", time=event.time, bytes=self._size)) + b"\n"
+                msgspec.json.encode(JournalFull(role="cluster", time=events[0].time, bytes=self._size)) + b"\n"
             )
 
     def lines(self) -> Iterator[bytes]:
@@ -70,16 +75,20 @@ class Spool:
         return map(msgspec.json.Decoder(AnyEvent).decode, self.lines())
 
     def latest(self) -> list[Event]:
-        """Return all state events and the latest other events, ordered by time."""
-        state_events: list[Event] = []
-        traffic: deque[Event] = deque(maxlen=TRAFFIC_MAX)
-        for event in self.events():
-            if isinstance(event, Traffic):
-                traffic.append(event)
-            else:
-                state_events.append(event)
-        return sorted([*state_events, *traffic], key=attrgetter("time"))
+        return latest_of(self.events())
 
     def close(self) -> None:
         with self._lock, suppress(OSError):
             self._file.close()
+
+
+def latest_of(events: Iterable[Event]) -> list[Event]:
+    """Return all state events and the latest other events, ordered by time."""
+    state_events: list[Event] = []
+    traffic: deque[Event] = deque(maxlen=TRAFFIC_MAX)
+    for event in events:
+        if isinstance(event, Traffic):
+            traffic.append(event)
+        else:
+            state_events.append(event)
+    return sorted([*state_events, *traffic], key=attrgetter("time"))

@@ -26,7 +26,8 @@ from coreto.journal.event_sentences import (
     write_span,
 )
 from coreto.journal.finding_sentences import describe_finding
-from coreto.journal.tapped_sentences import GUESSES, ROLE_GUESSES, ROLE_NAMES
+from coreto.journal.table_sentences import describe_verdicts
+from coreto.journal.tapped_sentences import CAPTURE_STATES, GUESSES, ROLE_GUESSES, ROLE_NAMES
 from coreto.journal.traffic_events import Message
 from coreto.texts import N_, Sentence, _
 from coreto.texts.quantities import write_duration, write_shift
@@ -249,6 +250,10 @@ def describe_event(event: Event) -> str:
             return text or title
         case ev.Found():
             return describe_finding(event)
+        case ev.TableChanged(table=table):
+            return " ".join(describe_verdicts(table))
+        case ev.CaptureChanged(state=state):
+            return sentence_for_code(CAPTURE_STATES, state)
         case _:
             variant = _variant(event)
             return _(SENTENCES[variant], **_placeholder_values(event)) if variant in SENTENCES else _tag_in_words(event)

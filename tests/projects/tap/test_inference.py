@@ -160,19 +160,14 @@ def test_push_pull_pipeline_is_not_assigned_any_chat_roles():
     assert set(roles_of(wire).values()) == {"unknown"}
 
 
-def test_each_socket_is_treated_as_a_separate_host_in_a_loopback_capture():
+def test_loopback_sockets_without_a_survey_share_one_entry_and_cause_no_finding():
     wire = System().chat().wire
     wire.packets = [
         packet._replace(source=("127.0.0.1", packet.source[1]), target=("127.0.0.1", packet.target[1]))
         for packet in wire.packets
     ]
     summary = tapped(wire).summary()
-    roles = {(host.sockets[0], host.role) for host in summary.hosts}
-    assert roles == {
-        ("ROUTER :5555", "broker"), ("DEALER :5556", "broker"), ("XSUB :5557", "proxy"), ("XPUB :5558", "proxy"),
-        ("REP :5559", "reference"), ("REP", "server"), ("REQ", "client"), ("REQ", "unknown"), ("PUB", "unknown"),
-        ("SUB", "unknown"),
-    }  # fmt: skip
+    assert [(host.name, host.role, host.sent) for host in summary.hosts] == [("(sockets)", "unknown", summary.messages)]
     assert (summary.lamport, summary.findings) == ("tick", [])
 
 

@@ -1,30 +1,31 @@
-"""The findings for parts 4 and 5, in a file and in a stream that is read as it arrives."""
+"""The findings for parts 4 and 5."""
 
 import zlib
 
 import msgpack
 import pytest
 
-from coreto.journal.events import Found, RoleEnded
-from coreto.projects.tap import live
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.files import read_capture
 from coreto.projects.tap.findings.rivals import CoordinatorWatcher
-from coreto.projects.tap.formats.schema import Schema
 from coreto.projects.tap.hosts import Hosts
 from coreto.projects.tap.layout import Layout
-from coreto.projects.tap.live import LiveTap
 from coreto.projects.tap.meaning.coordinator import Announcement
 from coreto.projects.tap.message import Host
-from coreto.projects.tap.survey import sharing
 from tests.projects.tap.systems import HERE, NAMES, moved
-from tests.support.captures import BEGAN, REFERENCE, SERVERS, System, pcap
+from tests.support.captures import SERVERS, System, pcap
 
-HEADER_BYTES = 24
+
+class WithChannel(System):
+    """Its requests name their channel, so that a publication to the clients is told from a copy."""
+
+    def _encode(self, name, fields, number_of_clock):
+        channel = {"room": "geral"} if fields.get("op") == "publish" else {}
+        return super()._encode(name, fields | channel, number_of_clock)
 
 
 def elected(*, replicates=True):
-    system = System(replicates=replicates).chat()
+    system = WithChannel(replicates=replicates).chat()
     system.announce("beta")
     return system.chat(5)
 
@@ -91,17 +92,17 @@ def test_messages_that_a_replicating_system_misses_are_reported(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("receivers", "killed", "is_reported"),
+    ("receivers", "killed", "lacking"),
     [
-        ((), "", True),
-        (("beta",), "", True),
-        (("beta", "gama"), "", False),
-        (("alfa", "beta"), "", False),  # the tap may have taken a socket of gama for one of alfa
-        (("beta",), "gama", False),
+        ((), "", ["beta", "gama"]),
+        (("beta",), "", ["every server"]),  # it is unknown whose socket got the copy
+        (("beta", "gama"), "", []),
+        (("alfa", "beta"), "", []),
+        (("beta",), "gama", []),
     ],
 )
 def test_on_one_address_a_message_with_fewer_copies_than_other_servers_is_reported(
-    tmp_path, monkeypatch, receivers, killed, is_reported
+    tmp_path, monkeypatch, receivers, killed, lacking
 ):
     monkeypatch.setitem(SERVERS, "gama", "172.18.0.77")
     system = elected()
@@ -113,15 +114,15 @@ def test_on_one_address_a_message_with_fewer_copies_than_other_servers_is_report
         system.listening[name][1].send(b"servers", msgpack.packb({"op": "replicate", "text": "bom dia a todos"}))
     findings = summary_on_one_address(beating(system), tmp_path).findings
     texts = [finding.text for finding in findings if finding.code == "not_copied"]
-    expected = "Accepted messages that were not seen to reach every server: 1. The first is “bom dia a todos”."
-    assert texts == ([expected] if is_reported else [])
+    sentence = "Accepted messages that were not seen to reach {}: 1. The first is “bom dia a todos”."
+    assert texts == [sentence.format(name) for name in lacking]
 
 
 @pytest.mark.parametrize(
     ("read", "finding"), [(summary_of, ("not_copied", "beta")), (summary_on_one_address, ("not_copied",))]
 )
 def test_late_copy_withdraws_the_finding(tmp_path, read, finding):
-    system = System(replicates=True).chat(2)
+    system = WithChannel(replicates=True).chat(2)
     system.replicates = False
     system.request("ana", "alfa", "publish", "bom dia a todos")
     assert codes(read(beating(system), tmp_path)) == [finding]
@@ -137,54 +138,9 @@ def test_copies_in_binary_data_are_not_reported_as_missing(tmp_path):
     assert codes(summary_of(system, tmp_path)) == []
 
 
-def stream(system):
-    """Feed a system's packets to a live tap as if all its programs were on loopback, in pieces of half a second. Return
-    the tap, which is not finished, and the events of its latest start."""
-    events = []
-
-    def new_sink():
-        events.clear()
-        return events.append
-
-    live_tap = LiveTap(new_sink, Schema(), Corrections())
-    live_tap.feed(pcap([]), BEGAN)
-    pieces = {}
-    for packet in system.wire.packets:
-        on_loopback = packet._replace(source=("127.0.0.1", packet.source[1]), target=("127.0.0.1", packet.target[1]))
-        pieces.setdefault(int(packet.time * 2 + 1) / 2, []).append(on_loopback)
-    for now, packets in pieces.items():
-        live_tap.feed(pcap(packets)[HEADER_BYTES:], now)
-    return live_tap, events
-
-
-def test_stream_on_loopback_names_the_dead_coordinator_before_it_ends():
-    live_tap, events = stream(without_coordinator().chat(100))
-    assert ("no_coordinator", ("beta",)) in [(one.finding, one.names) for one in events if isinstance(one, Found)]
-    assert [event.name for event in events if isinstance(event, RoleEnded)] == ["beta"]
-    live_tap.finish()
-
-
-def test_long_stream_places_each_new_socket_and_forgets_closed_ones(monkeypatch):
-    monkeypatch.setattr(live, "COPY_MESSAGES_MAX", 100)
-    monkeypatch.setattr(sharing, "CLOSED_SOCKETS_MAX", 10)
-    system = elected()
-    for _round in range(100):
-        system.asking["alfa"][0].close()
-        system.asking["alfa"] = system.wire.connect(SERVERS["alfa"], "REQ", REFERENCE, "REP", 5559)
-        system.ask_reference("alfa", "heartbeat")
-        system.ask_reference("beta", "heartbeat")
-        system.chat(1)
-    live_tap, _events = stream(system)
-    live_tap.finish()
-    summary = live_tap.tap.summary()
-    assert codes(summary) == []
-    assert sorted(host.name for host in summary.hosts) == ["alfa", "ana", "beta", "bia", "broker", "proxy", "reference"]
-    assert len(live_tap.tap.layout.programs) < 40
-
-
 def test_coordinator_is_not_dead_while_the_loose_socket_that_announced_it_is_connected():
     hosts = Hosts(Corrections(), Layout())
-    coordinator = Host("s3", HERE, role="server", ended=5.0)
+    coordinator = Host("s3", HERE, role="server", ended=5.0, has_hung_up=True)
     publisher = Host("PUB:40534", HERE, role="server", is_socket=True, connections=1)
     hosts.all += [coordinator, publisher, Host("s1", HERE, role="server", connections=1)]
     watcher = CoordinatorWatcher(None, hosts, None)

@@ -12,7 +12,7 @@ import pytest
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.files import read_capture
 from coreto.projects.tap.layout import SocketId
-from coreto.projects.tap.message import Host
+from coreto.projects.tap.message import UNOWNED, Host
 from coreto.projects.tap.survey.programs import join_sockets
 from coreto.projects.tap.survey.sockets import ObservedSocket
 from tests.projects.tap.systems import HERE, moved, plain_proxy
@@ -35,11 +35,13 @@ def read(tmp_path):
 
 
 def roles(summary):
-    return {host.name: host.role for host in summary.hosts}
+    return {host.name: host.role for host in summary.hosts if host.name != UNOWNED}
 
 
 def traffic(summary):
-    return {host.name: (host.role, host.sockets, host.sent, host.received) for host in summary.hosts}
+    """Return what each program sends. Nothing in a capture shows whose a SUB socket is."""
+    programs = [host for host in summary.hosts if host.name != UNOWNED]
+    return {host.name: (host.role, set(host.sockets) - {"SUB"}, host.sent) for host in programs}
 
 
 @pytest.mark.parametrize("form", ["msgpack", "protobuf"])
@@ -90,7 +92,7 @@ def test_container_that_connects_to_itself_is_still_identified_as_one_host(read)
     assert {host.address: host.role for host in read(system.wire.packets).hosts} == ROLES
 
 
-def test_programs_without_names_or_clocks_are_grouped_by_start_time(read):
+def test_sockets_that_only_open_at_the_same_moment_are_not_joined(read):
     wire = Wire()
     for _bot in range(2):
         wire.wait(2)
@@ -98,7 +100,7 @@ def test_programs_without_names_or_clocks_are_grouped_by_start_time(read):
         wire.connect(HERE, "SUB", HERE, "PUB", 5556)[0].write(command(b"SUBSCRIBE"))
         near.send(b"", b"hello")
         far.send(b"", b"world")
-    assert [host.sockets for host in read(wire.packets).hosts if host.role == "client"] == [("REQ", "SUB")] * 2
+    assert {host.name: host.sockets for host in read(wire.packets).hosts}[UNOWNED] == ("REQ", "SUB")
 
 
 def test_socket_that_matches_no_program_gets_an_unknown_role_and_a_reason(read):
@@ -109,8 +111,8 @@ def test_socket_that_matches_no_program_gets_an_unknown_role_and_a_reason(read):
     summary = read(moved(system.wire.packets, HERE, HERE))
     assert [(host.role, host.reason) for host in summary.hosts if host.name not in EXPECTED] == [
         ("unknown", "unjoined")
-    ] * 3
-    assert any("to a program: PUB:" in sentence for sentence in summary.unexamined)
+    ]
+    assert any("could not be matched to a program: " in sentence for sentence in summary.unexamined)
 
 
 def test_socket_with_one_request_is_matched_to_its_program_by_a_name_in_the_protobuf_body(read):
@@ -137,8 +139,9 @@ def test_capture_started_after_the_handshakes_still_finds_every_message_and_role
     summary = read(moved(packets, HERE, HERE) if is_shared else packets)
     assert (summary.messages, summary.findings, summary.unread) == (len(packets), [], {})
     assert sorted(roles(summary).values()) == sorted(EXPECTED.values())
-    assert {host.role: host.sockets for host in summary.hosts} == {
-        "client": ("≈REQ", "≈SUB"), "server": ("≈PUB", "≈REP", "≈REQ"), "reference": ("≈REP :5559",),
+    assert {host.role: host.sockets for host in summary.hosts if host.name != UNOWNED} == {
+        "client": ("≈REQ",) if is_shared else ("≈REQ", "≈SUB"), "server": ("≈PUB", "≈REP", "≈REQ"),
+        "reference": ("≈REP :5559",),
         "broker": ("≈DEALER :5556", "≈ROUTER :5555"), "proxy": ("≈XPUB :5558", "≈XSUB :5557"),
     }  # fmt: skip
 
@@ -271,8 +274,8 @@ def test_publisher_is_not_joined_with_the_port_whose_replies_its_clock_continues
 
 def test_client_and_server_with_different_names_stay_apart_although_they_close_together():
     drawn = Drawn()
-    server = drawn.registration("s1", closes=True, ended=9.0)
-    bot = drawn.socket("REQ", drawn.front, sent=1, field_values={"user": "bot"}, closes=True, ended=9.0)
+    server = drawn.registration("s1", ended=9.0)
+    bot = drawn.socket("REQ", drawn.front, sent=1, field_values={"user": "bot"}, ended=9.0)
     programs = drawn.programs()
     assert (programs[server].name, programs[bot].name) == ("s1", "bot")
 

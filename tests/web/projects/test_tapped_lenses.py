@@ -4,6 +4,8 @@ import msgpack
 import pytest
 from playwright.sync_api import expect
 
+from coreto.journal.events import CaptureChanged, HostSeen
+from tests.projects.tap.group import Group
 from tests.support.browser import serious_accessibility_problems
 from tests.support.own_system import HOSTILE, journal_of, system_with_lost_copy
 from tests.support.tabs import PHONE, exported, press, tab
@@ -50,7 +52,7 @@ def test_clock_tab_shows_captured_time_requests_with_their_replies(browser, addr
         expect(page.locator(".tap-exchange")).to_contain_text("no reply seen")
         assert texts(page, ".tap-askers td")[:2] == ["3", "2"]
         page.locator(".tap-requests button").last.click()
-        expect(page.locator(".tap-exchange")).to_contain_text("reply − request: +2.0 s")
+        expect(page.locator(".tap-exchange")).to_contain_text("round trip")
         expect(page.locator(".tap-message")).to_contain_text("hour")
         expect(page.locator(".tap-advice").first).not_to_be_empty()
 
@@ -66,17 +68,48 @@ def test_unknown_lamport_timestamp_is_not_drawn_as_zero(browser, address):
 def test_replication_tab_shows_a_message_that_did_not_reach_every_server(browser, address):
     with tab(browser, address) as page:
         page.locator("[data-tab=copies]").click()
-        expect(page.locator("h1")).to_contain_text("Not seen to reach every server: 1 of 8")
-        assert texts(page, "[data-server]") == ["alfa8 of 8", "beta7 of 8"]
+        expect(page.locator("h1")).to_contain_text("Some messages were not seen to reach beta.")
+        assert texts(page, "[data-server]") == ["alfamissing: 0", "betamissing: 1 of 8"]
         expect(page.locator(".tap-copies")).to_contain_text(HOSTILE)
         page.get_by_label("missing only").check()
         expect(page.locator(".tap-copies tbody tr")).to_have_count(1)
         assert [text.split(" ", 1)[1] for text in texts(page, ".tap-copies td")] == ["lost", "client", "seen"]
 
 
+def test_table_follows_the_timeline_and_a_cell_leads_to_its_message(browser, tmp_path):
+    group = Group(requests_per_second=6).work(4)
+    group.ranks["s3"] = 2
+    group.ask_reference("s3", "rank")
+    with tab(browser, exported(journal_of(group.work(14)), tmp_path)) as page:
+        page.locator("[data-tab=agreement]").click()
+        press(page, "End")
+        expect(page.locator("h1")).to_have_text("≈ The programs disagree: rank.")
+        assert texts(page, "[data-program]") == ["s1", "s2", "s3", "reference", "ana", "bia"]
+        assert texts(page, "[data-row=rank] .differs") == ["2", "2"]
+        page.locator("[data-row=rank] button").last.click()
+        expect(page.locator(".tap-message h2")).to_have_text("reference → s3")
+        press(page, "Home")
+        expect(page.locator("h1")).not_to_contain_text("disagree")
+
+
+def test_renamed_program_keeps_one_box_and_loose_sockets_are_not_counted(browser, tmp_path):
+    events = [
+        CaptureChanged(role="cluster", lane="cluster", state="waiting", time=1.0),
+        HostSeen(role="unknown", lane="server.py:7", name="server.py:7", time=2.0),
+        HostSeen(role="unknown", lane="(sockets)", name="(sockets)", is_socket=True, time=3.0),
+        HostSeen(role="server", lane="s1", name="s1", former="server.py:7", time=4.0),
+        HostSeen(role="client", lane="REQ:5555", name="REQ:5555", time=5.0),
+    ]
+    with tab(browser, exported(events, tmp_path)) as page:
+        press(page, "End")
+        expect(page.locator("h1")).to_contain_text("2 programs")
+        assert sorted(texts(page, ".node")) == ["(sockets)", "REQ:5555", "s1"]
+        expect(page.locator("[data-tab=logs], [data-tab=chat]")).to_have_count(0)
+
+
 def test_tabs_are_accessible_and_fit_a_phone(browser, address):
     with tab(browser, address, viewport=PHONE, locale="pt-BR", bypass_csp=True) as page:
-        for name in ("election", "clocks", "lamport", "copies"):
+        for name in ("agreement", "election", "clocks", "lamport", "copies"):
             page.locator(f"[data-tab={name}]").click()
             expect(page.locator(f".tab-{name} h1")).to_be_visible()
             assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["width"], name

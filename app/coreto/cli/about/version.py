@@ -17,7 +17,7 @@ FORMATS = {
     "server.db": 12,
     "reference.db": 1,
     "backup": 1,
-    "journal": 6,
+    "journal": 7,
     "scenario": 1,
     "lesson": 4,
     "progress.json": 2,

@@ -7,10 +7,13 @@ The main thread waits for Ctrl-C, which so never interrupts the decoding of a pa
 from __future__ import annotations
 
 import argparse
+import gc
 import os
 import sys
 import threading
 import time
+from collections import deque
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -22,14 +25,17 @@ from coreto.cli.viewing.journal_output import journal_to
 from coreto.commands.tap_news import TapNews, print_news
 from coreto.journal.event import Event
 from coreto.journal.sink import Sink
+from coreto.journal.traffic_events import Traffic
 from coreto.launcher.program.signals import stop_interrupting
 from coreto.net.threads import ThreadGroup
 from coreto.projects.compose.watch import CHUNK_BYTES, SLICE_SECONDS
 from coreto.projects.tap.corrections import Corrections
+from coreto.projects.tap.final_names import with_final_names
 from coreto.projects.tap.formats.schema import Schema
 from coreto.projects.tap.live import LiveTap
+from coreto.projects.tap.processes import Processes
 from coreto.projects.tap.wire.packets import begins_capture
-from coreto.recording.spool import Spool
+from coreto.recording.spool import Spool, latest_of
 from coreto.texts import _
 from coreto.texts.user_text import reason_of
 from coreto.web.hosting.journal_page import write_page
@@ -38,6 +44,11 @@ from coreto.web.projects.project_page import ProjectPage
 EXAMPLE = "sudo tcpdump -i any -U -w - | coreto tap -"
 UNREAD_BYTES_MAX = 8 << 20
 """When this much waits to be decoded, the pipe is not read, and tcpdump may lose packets."""
+GARBAGE_OBJECTS = 50_000
+"""The garbage collector's threshold. Messages make few reference cycles, so collecting as often as usual only costs
+time."""
+BATCH_BYTES = 256 << 10
+"""About this much is decoded at a time, so that notices and Ctrl-C need not wait for a backlog."""
 
 
 def run(options: argparse.Namespace, protos: Schema, corrections: Corrections) -> int:
@@ -47,13 +58,15 @@ def run(options: argparse.Namespace, protos: Schema, corrections: Corrections) -
     with ExitStack() as stack:
         write_journal = stack.enter_context(journal_to(options.journal, "tap"))
         first_bytes = _read_first_bytes()
-        view = _LiveView(protos, corrections, has_page=not options.no_page)
+        view = _LiveView(protos, corrections, has_page=not options.no_page, has_journal=bool(options.journal))
         stack.callback(view.close)
         if view.page is not None:
             say(_("See it in your browser: {address}", address=view.page.address))
             if sys.stdout.isatty():
                 view.page.show()
         say(_("Start your programs now. Findings appear here; Ctrl-C stops and summarizes."))
+        stack.callback(gc.set_threshold, *gc.get_threshold())
+        gc.set_threshold(GARBAGE_OBJECTS)
         stopping = threading.Event()
         reading = stack.enter_context(ThreadPoolExecutor(1)).submit(view.follow, _Pipe(first_bytes), stopping)
         stack.callback(stopping.set)
@@ -65,7 +78,7 @@ def run(options: argparse.Namespace, protos: Schema, corrections: Corrections) -
         try:
             reading.result()
             # Only now, because the events of each new tap replace the earlier ones.
-            for event in view.spool.events() if options.journal else ():
+            for event in view.saved_events() if options.journal else ():
                 write_journal(event)
         except OSError as error:
             raise CommandError(_("A temporary file cannot be written: {reason}", reason=reason_of(error))) from None
@@ -97,65 +110,94 @@ class _Pipe:
 
     def __init__(self, first_bytes: bytes) -> None:
         self.ended = threading.Event()
-        self._unread = bytearray(first_bytes)
+        self._pieces = deque([(time.monotonic(), first_bytes)])
+        """The unread data, each piece with the time at which it arrived."""
+        self._size = len(first_bytes)
         self._has_room = threading.Condition()
         ThreadGroup().start("stdin", self._read)  # never joined: nothing interrupts a read from a pipe on Windows
 
-    def take(self) -> bytes:
+    @property
+    def unread_bytes(self) -> int:
+        return self._size
+
+    def take(self) -> tuple[bytes, float]:
+        """Return the next bytes, and how many seconds they have waited."""
+        batch = bytearray()
         with self._has_room:
-            data = bytes(self._unread)
-            self._unread.clear()
+            waited = time.monotonic() - self._pieces[0][0] if self._pieces else 0.0
+            while self._pieces and len(batch) < BATCH_BYTES:
+                batch += self._pieces.popleft()[1]
+            self._size -= len(batch)
             self._has_room.notify()
-        return data
+        return bytes(batch), waited
 
     def _read(self) -> None:
         while data := _read_piece():
             with self._has_room:
-                self._unread += data
-                self._has_room.wait_for(lambda: len(self._unread) < UNREAD_BYTES_MAX)
+                self._pieces.append((time.monotonic(), data))
+                self._size += len(data)
+                self._has_room.wait_for(lambda: self._size < UNREAD_BYTES_MAX)
         self.ended.set()
 
 
 class _LiveView:
     """Passes the events of a `LiveTap` to the terminal, the web interface and a `Spool`."""
 
-    def __init__(self, protos: Schema, corrections: Corrections, *, has_page: bool) -> None:
-        self.spool = Spool()
+    def __init__(self, protos: Schema, corrections: Corrections, *, has_page: bool, has_journal: bool) -> None:
         self.page: ProjectPage | None = None
+        self._spool = Spool()
+        self._may_be_saved = has_page or has_journal
         self._news = TapNews()
-        self.live = LiveTap(self._start_again, protos, corrections)
+        self._new_events: list[Event] = []
+        self.live = LiveTap(self._start_again, protos, corrections, Processes())
         if has_page:
             self.page = ProjectPage(
                 None,
                 lambda: time.time() + self.live.clock_offset,
-                lambda: write_page(self.spool.latest(), Path.cwd().name),
+                lambda: write_page(latest_of(self.saved_events()), Path.cwd().name),
                 say,
             )
+
+    def saved_events(self) -> Iterator[Event]:
+        return with_final_names(self._spool.events)
 
     def follow(self, pipe: _Pipe, stopping: threading.Event) -> None:
         """Decode the stream until it ends, is damaged, or `stopping` is set."""
         is_last = False
         while not is_last:
-            is_last = pipe.ended.wait(SLICE_SECONDS) or stopping.is_set() or self.live.tap.is_damaged
-            self.live.feed(pipe.take(), time.time())
+            has_ended = pipe.ended.wait(SLICE_SECONDS if pipe.unread_bytes < BATCH_BYTES else 0)
+            is_stopped = stopping.is_set() or self.live.tap.is_damaged
+            data, waited = pipe.take()
+            self.live.feed(data, time.time(), 0.0 if has_ended else waited)
+            self._pass_on_events()
+            is_last = is_stopped or (has_ended and not pipe.unread_bytes)
             with suppress(OSError):  # the terminal was closed
                 print_news(self._news.take())
         self.live.finish()
+        self._pass_on_events()
 
     def close(self) -> None:
         if self.page is not None:
             self.page.stop()
-        self.spool.close()
+        self._spool.close()
 
     def _start_again(self) -> Sink:
-        self.spool.close()
-        self.spool = Spool()
+        self._spool.close()
+        self._spool = Spool()
+        self._news.start_again()
         if self.page is not None:
             self.page.clear()
-        return self._record
+        self._new_events.clear()
+        return self._new_events.append
 
-    def _record(self, event: Event) -> None:
-        self.spool.record(event)
-        self._news.record(event)
+    def _pass_on_events(self) -> None:
+        """Deal with the events of a whole batch, which is faster than with each as it is written."""
+        events = self._new_events
+        if self._may_be_saved:
+            self._spool.record_all(events)
+        for event in events:
+            if not isinstance(event, Traffic):
+                self._news.record(event)
         if self.page is not None:
-            self.page.record(event)
+            self.page.record_all(events)
+        events.clear()

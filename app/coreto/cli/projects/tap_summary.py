@@ -1,8 +1,9 @@
 """Prints what the tap found in a capture or in a running project.
 
-The summary has four parts: the hosts; what was inferred (the message format, the field that holds the Lamport clock,
-and the coordinator); the *findings*, which are likely bugs, with advice in `cure`; and the *coverage*, which says what
-could be examined. A guess is marked with ≈, unless the user has corrected it in check.toml.
+The summary has five parts: the hosts; what was inferred (the message format, the field that holds the Lamport clock,
+and the coordinator); the table of what each program believes; the *findings*, which are likely bugs, with advice in
+`cure`; and the *coverage*, which says what could be examined. A guess is marked with ≈, unless the user has corrected
+it in check.toml.
 """
 
 from __future__ import annotations
@@ -14,7 +15,9 @@ from collections.abc import Iterator
 import msgspec
 
 from coreto.cli.printing import columns, show_data, show_lines
+from coreto.commands.tap_table import table_parts
 from coreto.journal.event_sentences import sentence_for_code, write_span
+from coreto.journal.table_sentences import describe_verdicts
 from coreto.journal.tapped_sentences import GUESSES, ROLE_NAMES
 from coreto.output.render import render
 from coreto.output.results import Column, Rows
@@ -51,6 +54,7 @@ def _lines(summary: Summary) -> Iterator[str]:
         yield ""
         yield from _inference_lines(summary)
         yield from _announcement_lines(summary)
+        yield from _table_lines(summary)
     if summary.messages or summary.findings:
         yield ""
         yield from _finding_lines(summary)
@@ -121,6 +125,15 @@ def _announcement_lines(summary: Summary) -> Iterator[str]:
         yield f"  {_relative_time(announcement.time, summary)}  {text}"
 
 
+def _table_lines(summary: Summary) -> Iterator[str]:
+    width = columns(sys.stdout)
+    yield ""
+    yield f"{INFERRED} " + _("Do the programs agree?")
+    for part in table_parts(summary.table, width):
+        yield from render(part, width)
+    yield from describe_verdicts(summary.table)
+
+
 def _finding_lines(summary: Summary) -> Iterator[str]:
     if summary.findings:
         yield _("Findings: {count}. Begin with the first, since it may cause the others.", count=len(summary.findings))
@@ -133,7 +146,7 @@ def _finding_lines(summary: Summary) -> Iterator[str]:
         if count_by_code[finding.code] > FINDINGS_PER_KIND_MAX and finding.code != "exited":
             same_kind = [other for other in summary.findings if other.code == finding.code]
             if finding is same_kind[-1]:
-                names = dict.fromkeys(other.names[0] for other in same_kind[FINDINGS_PER_KIND_MAX:])
+                names = dict.fromkeys(name for other in same_kind[FINDINGS_PER_KIND_MAX:] for name in other.names[:1])
                 text = _(
                     "… and {count} more of this kind (listed by --json): {names}",
                     count=len(same_kind) - FINDINGS_PER_KIND_MAX,

@@ -11,14 +11,14 @@ post may arrive by several routes.
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import islice, takewhile
 
 from coreto.journal.traffic_events import Reading
 from coreto.projects.tap.formats.payloads import FORMATS
-from coreto.projects.tap.meaning.content import fields_of, first_hop
+from coreto.projects.tap.meaning.content import content_of, fields_of, first_hop
 from coreto.projects.tap.meaning.reading import Meaning
 from coreto.projects.tap.message import Host, WireMessage
 from coreto.wire.codec import UndecodableError
@@ -35,6 +35,9 @@ BINARY = "\0binary"
 """Stands for any binary value among the texts of a message."""
 SEARCHED_MAX = 8
 """The latest posts whose text is also looked for inside a longer one, as in `ana: oi`."""
+PROMPT_SECONDS = 1.0
+RECEIPT_SECONDS = 10.0
+"""A publication belongs to a request with the same text that is at most this old."""
 
 
 @dataclass(eq=False, slots=True)
@@ -44,6 +47,15 @@ class Post:
     id: str
     channel: str
     text: str
+    time: float
+    accepted_at: float = 0.0
+    serial: int = 0
+    """Counts the accepted posts, from 1."""
+    receipts: dict[int, int] = field(default_factory=dict)
+    """How often it was published on each subscriber's connection."""
+    last_loose_arrival: float = 0.0
+    newest_loose_socket: float = 0.0
+    """When it last reached a loose socket, and when the newest such socket was opened; or 0."""
     routes_by_server: dict[Host, set[str]] = field(default_factory=dict)
     """The routes on which each server has received it."""
     may_have_hidden_copies: bool = False
@@ -57,26 +69,28 @@ class Post:
 class Posts:
     """Recent posts, and the servers that have received each."""
 
-    def __init__(
-        self, meaning: Meaning, on_accepted: Callable[[Post, float], None], on_copy: Callable[[], None]
-    ) -> None:
-        """`on_accepted` gets each post that a server has accepted, with the time of the reply. `on_copy` is called for
-        each message that shows that the servers replicate."""
+    def __init__(self, meaning: Meaning) -> None:
+        self.accepted: deque[Post] = deque(maxlen=POSTS_MAX)
+        """The latest posts that a server has accepted."""
+        self.accepted_count = 0
+        self.copy_count = 0
+        """The number of messages that show that the servers replicate."""
+        self.slowest_copy_seconds = 0.0
+        self._copies_each_post = False
+        """Whether servers were seen to copy a post at once, in a message of their own."""
         self._meaning = meaning
-        self._on_accepted = on_accepted
-        self._on_copy = on_copy
         self._by_id: dict[str, Post] = {}
         self._by_text: dict[str, deque[Post]] = {}
 
-    def follow(self, hop: WireMessage, act: str) -> Reading | None:
+    def follow(self, hop: WireMessage, act: str, connected_at: float) -> Reading | None:
         """Take a message with its purpose. Return what it says about posts: a new one's text, a refusal, or which ones
-        it brings to a server."""
+        it brings to a server. `connected_at` is when its connection was opened."""
         is_request = act in ("publish", "direct")
         if is_request and hop.pattern == "reply":
             if self._meaning.is_refusal(hop):
                 return Reading(refused=True)
             if hop.origin is None and hop.request and (post := self._by_id.get(first_hop(hop.request).id)):
-                self._on_accepted(post, hop.time)
+                self._accept(post, hop.time)
             return None
         text = self._meaning.text(hop)[:TEXT_MAX] if is_request and hop.origin is None else None
         if text is not None:
@@ -85,17 +99,74 @@ class Posts:
         is_copy = act in ("post", "copy") or (not act and hop.sender.role != "client")
         posts: tuple[str, ...] = ()
         if self._by_id and (is_request or is_copy):
-            if hop.receiver.role == "server":
+            if hop.receiver.is_socket and hop.receiver.role in ("server", "unknown"):
+                self._deliver_to_loose_socket(hop, act, connected_at)
+            elif hop.receiver.role == "server":
                 posts = self._deliver(hop, is_request=is_request)
-            elif hop.receiver.role == "unknown":  # it may be a socket of a server
+            elif hop.receiver.role == "unknown":  # it may be a server that is still starting
                 self._deliver(hop, is_request=is_request)
-        if posts and _shows_replication(hop, act):
-            self._on_copy()
+        # A client's request is no copy, unless a server passes it on. A post is one: servers may replicate by
+        # subscribing to the channels.
+        if posts and (not is_request or hop.sender.role == "server"):
+            self.copy_count += 1
         return Reading(text=text, posts=posts) if posts or text is not None else None
+
+    def is_followed(self, post: Post) -> bool:
+        return post.id in self._by_id
+
+    def count_receipt(self, hop: WireMessage) -> Post | None:
+        """Count a publication that reaches a subscriber, and return its post. Of several recent posts with the same
+        text and channel, take the one that has reached this subscriber least often."""
+        texts = dict.fromkeys((text[:TEXT_MAX] for text in content_of(hop).texts), 1)
+        channel = self._meaning.channel(hop)
+        candidates = [
+            post
+            for text in self._posted_texts(texts)
+            for post in takewhile(lambda post: hop.time - post.time < RECEIPT_SECONDS, reversed(self._by_text[text]))
+            if post.channel == channel
+        ]
+        post = min(candidates, key=lambda post: post.receipts.get(hop.connection, 0), default=None)
+        if post is not None:
+            post.receipts[hop.connection] = post.receipts.get(hop.connection, 0) + 1
+        return post
+
+    def note_hidden_copies(self) -> None:
+        """Note that any post so far may have been copied unseen."""
+        for post in takewhile(lambda post: not post.may_have_hidden_copies, reversed(self._by_id.values())):
+            post.may_have_hidden_copies = True
+
+    def merge_hosts(self, part: Host, host: Host) -> None:
+        for post in self._by_id.values():
+            if part in post.routes_by_server:
+                post.routes_by_server.setdefault(host, set()).update(post.routes_by_server.pop(part))
+
+    def _accept(self, post: Post, time: float) -> None:
+        if post.text and not post.serial:
+            self.accepted_count += 1
+            post.serial = self.accepted_count
+            post.accepted_at = time
+            self.accepted.append(post)
+
+    def _deliver_to_loose_socket(self, hop: WireMessage, act: str, connected_at: float) -> None:
+        """Record that a message brings posts to a socket that may be any server's."""
+        if own_post := self._by_id.get(first_hop(hop).id):
+            own_post.arrival_count += 1
+            posts = [own_post]
+        elif act == "copy":
+            posts = list(self._posts_carried_by(hop, ""))
+            self.copy_count += bool(posts)
+            self._copies_each_post |= len(posts) == 1 and hop.time - posts[0].time < PROMPT_SECONDS
+        elif act in ("publish", "direct") or (hop.pattern == "publication" and self._copies_each_post):
+            return
+        else:  # the socket may be a client's, or that of a server that replicates by subscribing to the channels
+            posts = list(self._posts_carried_by(hop, ""))
+        for post in posts:
+            post.last_loose_arrival = hop.time
+            post.newest_loose_socket = max(post.newest_loose_socket, connected_at)
 
     def _add(self, request: WireMessage, channel: str, text: str) -> None:
         """Begin to follow the post that a client's request publishes. The post has the id of that request."""
-        post = self._by_id[request.id] = Post(request.id, channel, text[:TEXT_MAX])
+        post = self._by_id[request.id] = Post(request.id, channel, text[:TEXT_MAX], request.time)
         same_text = self._by_text.setdefault(post.text, deque(maxlen=SAME_TEXT_MAX))
         if same_text:
             post.has_common_text = same_text[-1].has_common_text = True
@@ -119,6 +190,9 @@ class Posts:
             carried_posts = list(self._posts_carried_by(hop, route))
         new_post_ids = tuple(post.id for post in carried_posts if hop.receiver not in post.routes_by_server)
         for post in carried_posts:
+            # A server that catches up after its start says nothing about the speed of replication.
+            if hop.receiver not in post.routes_by_server and 0 < hop.receiver.started < post.time:
+                self.slowest_copy_seconds = max(self.slowest_copy_seconds, hop.time - post.time)
             post.routes_by_server.setdefault(hop.receiver, set()).add(route)
         return new_post_ids
 
@@ -131,13 +205,16 @@ class Posts:
         """
         counts = _text_counts(hop)
         if BINARY in counts or hop.format == "bytes":
-            for post in takewhile(lambda post: not post.may_have_hidden_copies, reversed(self._by_id.values())):
-                post.may_have_hidden_copies = True
+            self.note_hidden_copies()
         for text, count in self._posted_texts(counts).items():
             same_text = list(self._by_text[text]) if text else []
             # Count the arrival even on a known route: two servers' sockets may have been taken for those of one.
             for post in same_text[-1:]:
                 post.arrival_count += 1
+            if len(same_text) == 1:  # the usual case of the steps below
+                if route not in same_text[0].routes_by_server.get(hop.receiver, ()):
+                    yield same_text[0]
+                continue
             # Each step narrows the candidates. The first two are skipped if they would leave none.
             in_named_channel = [
                 post for post in same_text if post.channel in counts or post.channel == hop.topic
@@ -160,18 +237,13 @@ class Posts:
         return {}
 
 
-def _shows_replication(hop: WireMessage, act: str) -> bool:
-    """Whether a message that brings a post to a server was meant as a copy."""
-    if act in ("publish", "direct"):  # a client's request, unless another server passes it on
-        return hop.sender.role == "server"
-    # Servers may replicate by subscribing to the channels. But on a shared address, the SUB socket may be a client's.
-    return act != "post" or not hop.receiver.addresses
-
-
 def _text_counts(hop: WireMessage) -> dict[str, int]:
     """Return how often each text occurs under one key: `{"text": "oi", "last": "oi"}` is one post, and not two."""
-    by_key = Counter(pair for part in hop.parts for pair in _texts(fields_of(part), "", 0))
-    return {text: count for (_key, text), count in reversed(by_key.most_common())}
+    content = content_of(hop)
+    if content.text_counts is None or hop.leading:  # a broker may add frames, so those hops differ
+        by_key = Counter(pair for part in hop.parts for pair in _texts(fields_of(part), "", 0))
+        content.text_counts = {text: count for (_key, text), count in reversed(by_key.most_common())}
+    return content.text_counts
 
 
 def _texts(value: object, key: str, depth: int) -> Iterator[tuple[str, str]]:

@@ -44,11 +44,15 @@ FURTHER_REPLY_SECONDS = 5.0
 """A further reply to the same request follows the previous one within this time."""
 POSSIBLE_REQUESTS_MAX = 64
 """Maximum entries in `Direction.possible_requests`."""
+LASTING_SECONDS = 1.0
+"""A socket that sends, and is closed sooner than this, was opened for a single message."""
 EARLY_MESSAGES_MAX = 1000
 EARLY_BYTES_MAX = 4 << 20
 """Maximum messages that wait for the handshake of the other direction, if it was captured late or not at all."""
 MESSAGE_OVERHEAD_BYTES = 200
 """What a waiting message costs in memory besides its frames."""
+BRIEF_SOCKETS = ("REQ", "DEALER", "PUSH", "PUB")
+"""The types that programs may open for a single message."""
 
 _PUBLISHING = ("PUB", "XPUB")
 _SUBSCRIBING = ("SUB", "XSUB")
@@ -69,6 +73,9 @@ class Observer(Protocol):
 
     def on_closed(self, direction: Direction) -> None: ...
 
+    def on_gap(self) -> None:
+        """The capture has lost messages."""
+
     def on_refused(self, flow: Flow) -> None: ...
 
     def on_broken_off(self, client_stream: Stream) -> None:
@@ -83,6 +90,16 @@ class HostDirectory(Protocol):
         connects, and 0 for the end that listens."""
 
     def link(self, host: Host, link: Link) -> None: ...
+
+
+class OwnerFinder(Protocol):
+    """Identifies the programs at the ends of a connection, where the `HostDirectory` knows only their address."""
+
+    def awaits_name(self, client_stream: Stream) -> bool:
+        """Whether only the first message can show who has opened the connection."""
+
+    def ends(self, client_stream: Stream, first_payloads: list[Payload]) -> tuple[Host, Host]:
+        """Return the host that connects, and the one that listens."""
 
 
 class _Answer(NamedTuple):
@@ -112,14 +129,14 @@ class Direction:
     )
     reverse: Direction
 
-    def __init__(self, stream: Stream, hosts: HostDirectory, models: SocketModels) -> None:
-        source, source_port, target, target_port = stream.flow
+    def __init__(self, stream: Stream, sender: Host, receiver: Host, models: SocketModels) -> None:
+        _source, source_port, _target, target_port = stream.flow
         self.stream = stream
         self.socket = stream.zmtp.socket
         self.listens = _listens(stream)
         """Whether the sender is the end that listens."""
-        self.sender = hosts.at(write_address(source), source_port, 0 if self.listens else stream.number)
-        self.receiver = hosts.at(write_address(target), target_port, stream.number if self.listens else 0)
+        self.sender = sender
+        self.receiver = receiver
         self.port = source_port if self.listens else target_port
         """The port of the end that listens."""
         self.model = models.open(stream, self.sender, self.receiver, listens=self.listens)
@@ -143,6 +160,14 @@ class Direction:
         return self.stream.ended if self.stream.is_ended else now
 
     @property
+    def is_lasting(self) -> bool:
+        """Whether the sender keeps this socket for as long as it runs, judging by a connection that has ended."""
+        if self.socket not in BRIEF_SOCKETS:
+            return True
+        has_timed_out = self.socket == "REQ" and self.last_reply is None
+        return self.stream.ended - self.stream.began >= LASTING_SECONDS and not has_timed_out
+
+    @property
     def is_whole(self) -> bool:
         """Whether all that crossed the connection has been read."""
         is_lost = bool(connection_error(self.stream)) if self.is_lost is None else self.is_lost
@@ -153,8 +178,15 @@ class Conversations:
     """Gets the frames of all TCP connections (see `ConnectionListener`), and passes messages to the observer."""
 
     def __init__(
-        self, hosts: HostDirectory, protobuf: Protobuf, only_format: str, observer: Observer, now: Callable[[], float]
+        self,
+        hosts: HostDirectory,
+        protobuf: Protobuf,
+        only_format: str,
+        observer: Observer,
+        now: Callable[[], float],
+        owners: OwnerFinder | None = None,
     ) -> None:
+        self._owners = owners
         self.open_requests: OrderedDict[int, tuple[WireMessage, Direction]] = OrderedDict()
         """The requests without a reply, by their number."""
         self._hosts = hosts
@@ -181,10 +213,13 @@ class Conversations:
 
     def on_socket(self, stream: Stream) -> None:
         if stream.reverse.zmtp.socket and stream not in self._directions:
-            if stream.is_late or are_compatible(stream.zmtp.socket, stream.reverse.zmtp.socket):
+            client_stream = _client_side(stream)
+            if not (stream.is_late or are_compatible(stream.zmtp.socket, stream.reverse.zmtp.socket)):
+                self._observer.on_broken_off(client_stream)
+            elif client_stream in self._early_messages or not (
+                self._owners and self._owners.awaits_name(client_stream)
+            ):
                 self._open_connection(stream)
-            else:
-                self._observer.on_broken_off(stream.reverse if _listens(stream) else stream)
 
     def on_message(self, stream: Stream, frames: list[bytes], size: int) -> None:
         direction = self._directions.get(stream)
@@ -194,8 +229,19 @@ class Conversations:
         early_messages = self._early_messages.setdefault(stream, [])
         early_messages.append((self._now(), frames, size))
         self._early_bytes += size + MESSAGE_OVERHEAD_BYTES
-        if len(early_messages) > EARLY_MESSAGES_MAX or self._early_bytes > EARLY_BYTES_MAX:
+        is_full = len(early_messages) > EARLY_MESSAGES_MAX or self._early_bytes > EARLY_BYTES_MAX
+        has_awaited_name = stream.reverse.zmtp.socket and are_compatible(stream.zmtp.socket, stream.reverse.zmtp.socket)
+        if is_full or has_awaited_name:
             self._open_connection(stream)
+
+    def on_gap(self, stream: Stream) -> None:
+        """Forget the connection's open requests: the next reply may answer one that was lost."""
+        if direction := self._directions.get(stream):
+            for either_direction in (direction, direction.reverse):
+                for envelope in list(either_direction.open_requests):
+                    while self._pop_open_request(either_direction, envelope):
+                        pass
+        self._observer.on_gap()
 
     def on_refused(self, flow: Flow) -> None:
         self._observer.on_refused(flow)
@@ -205,13 +251,14 @@ class Conversations:
             for either_direction in (direction, direction.reverse):
                 either_direction.sender.connections -= 1
                 either_direction.sender.ended = self._now()
+                either_direction.sender.has_hung_up |= either_direction.stream.closes and either_direction.is_lasting
                 either_direction.model.close()
                 either_direction.reverse.model.discard_unread(
                     request for requests in either_direction.open_requests.values() for request in requests
                 )
             self._observer.on_closed(direction)
         elif stream.is_ended and not (stream.zmtp.socket and stream.reverse.zmtp.socket):
-            client_stream = stream.reverse if _listens(stream) else stream
+            client_stream = _client_side(stream)
             if client_stream.zmtp.has_begun:
                 self._observer.on_broken_off(client_stream)
 
@@ -228,10 +275,35 @@ class Conversations:
         while self._early_messages:
             self._open_connection(next(iter(self._early_messages)))
 
+    def merge_hosts(self, part: Host, host: Host) -> None:
+        """Give the connections of `part` to `host`."""
+        for direction in self._directions.values():
+            if direction.sender is part:
+                direction.sender = direction.reverse.receiver = host
+
+    def _ends_of(self, stream: Stream) -> tuple[Host, Host]:
+        """Return the sender and the receiver of a stream."""
+        client_stream = _client_side(stream)
+        if self._owners is None:
+            source, source_port, target, target_port = stream.flow
+            numbers = (stream.number, 0) if stream is client_stream else (0, stream.number)
+            sender = self._hosts.at(write_address(source), source_port, numbers[0])
+            return sender, self._hosts.at(write_address(target), target_port, numbers[1])
+        first_frames = [frames for _time, frames, _size in self._early_messages.get(client_stream, ())[:1]]
+        payloads = [
+            read_payload(frame, self._protobuf, self._only_format, "request")
+            for frames in first_frames
+            for frame in frames[-LEADING_FRAMES_MAX:]
+            if frame
+        ]
+        client, listener = self._owners.ends(client_stream, payloads)
+        return (client, listener) if stream is client_stream else (listener, client)
+
     def _open_connection(self, stream: Stream) -> None:
         """Make both directions of a connection, record it at its hosts, and handle the messages that came early."""
-        forward = Direction(stream, self._hosts, self._models)
-        backward = Direction(stream.reverse, self._hosts, self._models)
+        sender, receiver = self._ends_of(stream)
+        forward = Direction(stream, sender, receiver, self._models)
+        backward = Direction(stream.reverse, receiver, sender, self._models)
         forward.reverse = backward
         backward.reverse = forward
         forward.model.peer = backward.model
@@ -241,6 +313,10 @@ class Conversations:
         for direction in (forward, backward):
             if direction.sender.ended and not direction.sender.connections:
                 direction.sender.last_outage = direction.sender.ended, self._now()
+            direction.sender.started = direction.sender.started or self._now()
+            if not (direction.sender.is_running or direction.sender.is_down):
+                direction.sender.begin_run(self._now())
+            direction.sender.has_hung_up = False
             direction.sender.connections += not stream.is_ended
             direction.sender.first_time = direction.sender.first_time or self._now()
             if direction.socket:
@@ -515,6 +591,11 @@ def _has_leading_frames(message: WireMessage) -> bool:
     """Whether there are frames between the envelope or the topic and the body."""
     topic_frames = 1 if message.pattern == "publication" else 0
     return len(message.frames) > len(message.envelope) + topic_frames + 1
+
+
+def _client_side(stream: Stream) -> Stream:
+    """Return the direction from the end that connects."""
+    return stream.reverse if _listens(stream) else stream
 
 
 def _listens(stream: Stream) -> bool:

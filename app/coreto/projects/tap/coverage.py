@@ -24,7 +24,7 @@ EXAMINED = {
 NAMES_SHOWN = 5
 
 
-def count_examined(watchers: Watchers, stamps: int, announcements: int) -> dict[str, int]:
+def count_examined(watchers: Watchers, stamps: int, announcements: int, copies: int) -> dict[str, int]:
     """Return a count for each key of `EXAMINED`."""
     return {
         "connections": watchers.connecting.connection_count,
@@ -34,7 +34,7 @@ def count_examined(watchers: Watchers, stamps: int, announcements: int) -> dict[
         "stamps": stamps,
         "heartbeats": watchers.heartbeats,
         "announcements": announcements,
-        "copies": watchers.replicas.copy_count,
+        "copies": copies,
     }
 
 
@@ -141,10 +141,9 @@ def _describe_limits(hosts: Hosts) -> Iterator[str]:
             "subscriptions are unknown. Idle ones don't show up at all.",
             count=len(hosts.layout.late) // 2,
         )
-    if any(host.addresses for host in hosts.all):
+    if any(host.addresses and not (host.has_process or host.is_socket) for host in hosts.all):
         yield _("Some programs share an address, so Coreto inferred which sockets belong together.")
-    parts_of_servers = [host.name for host in hosts.all if host.is_socket and host.role == "server"]
-    if unjoined_names := parts_of_servers + [host.name for host in hosts.all if host.reason == "unjoined"]:
+    if unjoined_names := [host.name for host in hosts.all if host.is_socket]:
         yield _("These sockets could not be matched to a program: {names}.", names=_list_names(unjoined_names))
 
 

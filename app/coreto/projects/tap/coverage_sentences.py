@@ -22,7 +22,7 @@ def describe_no_finding(summary: Summary) -> str:
         return _("ZeroMQ sockets are connected, but no message crossed the network.")
     if not summary.messages:
         return _("No ZeroMQ messages were found. Packets read: {count}.", count=summary.packets)
-    return _("No problems were found in the traffic examined.")
+    return _("Findings: {count}", count=0) + "."
 
 
 def describe_examined(summary: Summary) -> list[str]:

@@ -32,6 +32,7 @@ from coreto.projects.tap.formats.protobuf import Protobuf
 from coreto.projects.tap.formats.schema import Schema, SchemaError
 from coreto.projects.tap.layout import Layout
 from coreto.projects.tap.message import WireMessage
+from coreto.projects.tap.processes import Processes
 from coreto.projects.tap.survey.late import find_late
 from coreto.projects.tap.tap import Tap
 from coreto.projects.tap.wire.packets import begins_capture
@@ -112,12 +113,14 @@ def study_capture(
     names: Mapping[str, str],
     protos: Schema | None,
     corrections: Corrections,
+    processes: Processes | None = None,
 ) -> Tap:
-    """Make all passes but the last, and return the latest preview. Each call of `pieces` starts at the beginning."""
+    """Make all passes but the last, and return the latest preview. Each call of `pieces` starts at the beginning. Only
+    a live capture has `processes`."""
     layout = Layout()
 
     def preview() -> Tap:
-        tap = Tap(names=names, protos=protos, corrections=corrections, layout=layout)
+        tap = Tap(names=names, protos=protos, corrections=corrections, layout=layout, processes=processes)
         size = 0
         for data, file_number in pieces():
             tap.feed(data, file_number)
@@ -130,10 +133,8 @@ def study_capture(
     if preview_tap.is_late and (late_sockets := find_late(pieces())):
         layout.late = late_sockets
         preview_tap = preview()
-    sharing = preview_tap.sharing
-    if sharing.survey(pieces(), layout, Protobuf(protos), corrections, names):
+    if preview_tap.sharing.survey(pieces(), layout, Protobuf(protos), corrections, preview_tap.known_addresses):
         preview_tap = preview()
-        preview_tap.sharing = sharing
     return preview_tap
 
 

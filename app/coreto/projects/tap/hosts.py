@@ -4,18 +4,17 @@ Every handshake names the types of both sockets. Brokers and proxies are recogni
 passing messages on unchanged. Servers, the reference and clients differ in whom they answer and whom they ask. A host
 that fits no role, or several, is `unknown`.
 
-Usually a host is one address. If programs share an address, as on loopback, the `Layout` says which sockets form a
-program; a *loose* socket (`is_socket`), whose program is unknown, is a host of its own.
+Usually a host is one address. If programs share an address, as on loopback, `owners` or the `Layout` says which sockets
+form a program. A *loose* socket (`is_socket`), whose program is unknown, is a host of its own, but is never shown as a
+program.
 """
 
 from __future__ import annotations
 
 import math
 import re
-from bisect import bisect_left
 from collections import Counter, deque
 from collections.abc import Iterator
-from operator import attrgetter
 
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.formats.payloads import WORD_MAX, is_numbered, is_word, leaves
@@ -29,10 +28,10 @@ HOSTS_MAX = 256
 LINKS_MAX = 256
 """Maximum links of a host that are used to infer its role."""
 NAMES_MAX = 4096
+ADDRESSES_MAX = 40
+LOGIN_MESSAGES_MAX = 20
 FIRST_REQUESTS_MAX = 8
 """Maximum hosts for which the first request of a host is kept."""
-SAME_START_SECONDS = 0.05
-"""A failed connection on a shared address belongs to the program that started this close to it."""
 OTHERS = "…"
 """The name of the host that stands for all beyond `HOSTS_MAX`."""
 LOOPBACK = ("127.0.0.1", "::1")
@@ -59,6 +58,8 @@ class Hosts:
         opens some of them itself. What the other hosts send to each other is then probably missing."""
         self.is_stale = False
         """Whether something was learnt since the roles were inferred."""
+        self.local_addresses: set[str] = set()
+        """The addresses at which the operating system has identified a socket."""
         self.reassigned_addresses: set[str] = set()
         """The addresses that several hosts have had, as when containers start again in another order."""
         self._former_owners: dict[str, deque[tuple[float, Host]]] = {}
@@ -68,7 +69,6 @@ class Hosts:
         self._by_endpoint: dict[str, Host] = {}
         self._by_name: dict[str, Host] = {}
         self._programs: dict[Program, Host] = {}
-        self._programs_by_start = sorted(set(layout.programs.values()), key=attrgetter("began"))
         self._stand_ins: dict[str, Host] = {}
         """For each shared address, a host that a finding can name when it is unknown which program there is meant."""
         self._exited_without_address: dict[str, tuple[float, float]] = {}
@@ -88,7 +88,7 @@ class Hosts:
         if (machine := self.layout.machines.get(address)) is not None:
             program = self.layout.programs.get(SocketId(machine, port, connection))
             return self._host_of_program(program) if program else self.program_at(machine)
-        is_socket = address in LOOPBACK and bool(port)
+        is_socket = self.is_shared(address) and bool(port)
         endpoint = write_endpoint(address, port) if is_socket else address
         host = self._by_endpoint.get(endpoint)
         if host is None:
@@ -100,21 +100,11 @@ class Hosts:
         return host
 
     def is_shared(self, address: str) -> bool:
-        return address in self.layout.machines or address in LOOPBACK
+        return address in self.layout.machines or address in LOOPBACK or address in self.local_addresses
 
-    def program_at(self, address: str, time: float = 0.0) -> Host:
-        """Return the program on a shared address that started at `time`, or else a stand-in for any of them."""
+    def program_at(self, address: str) -> Host:
+        """Return a stand-in for any of the programs on a shared address."""
         machine = self.layout.machines.get(address, address)
-        first_index = len(self._programs_by_start)
-        if time:
-            first_index = bisect_left(self._programs_by_start, time - SAME_START_SECONDS, key=attrgetter("began"))
-        started_programs = [
-            program
-            for program in self._programs_by_start[first_index : first_index + 2]
-            if program.began < time + SAME_START_SECONDS
-        ]
-        if len(started_programs) == 1:
-            return self._host_of_program(started_programs.pop())
         if machine not in self._stand_ins:
             self._stand_ins[machine] = Host(machine, "", is_socket=True)
         return self._stand_ins[machine]
@@ -197,11 +187,7 @@ class Hosts:
             sender.replies += 1
             if not sender.has_replied:
                 sender.has_replied = self.is_stale = True
-        elif (
-            receiver not in sender.first_words
-            and message.pattern != "publication"
-            and len(sender.first_words) < FIRST_REQUESTS_MAX
-        ):
+        elif message.pattern != "publication" and _may_introduce_sender(message):
             sender.first_words[receiver] = list(_name_like_fields(message))
             self.is_stale = True
 
@@ -229,37 +215,79 @@ class Hosts:
     def find(self, name: str, sender: Host) -> Host | None:
         """Return the host that a message of `sender` calls `name`."""
         hosts = [sender, *reversed(self.all)]
-        by_alias = (host for host in hosts if host.alias == name and host.role != "client")
+        by_alias = (host for host in hosts if host.alias == name and host.role != "client" and not host.is_socket)
         return next(by_alias, None) or next((host for host in hosts if name in (host.name, host.address)), None)
 
     def rewind(self) -> None:
-        """Prepare to read the same capture again: keep the roles, reset the counts, and rename the hosts without a
-        given name. The only broker, proxy or reference is named after its role, and another host after its alias."""
+        """Prepare to read the same capture again: keep the roles, reset the counts, and rename the hosts."""
         self.infer()
-        listeners = [host for host in self.all if any(link.listens for link in host.links)]
-        roles = Counter(host.role for host in listeners)
-        aliases = Counter(host.alias for host in self.all)
+        self.name_programs()
         for host in self.all:
-            is_only = host.role in ("broker", "proxy", "reference") and roles[host.role] == 1 and host in listeners
+            host.sent = host.received = host.forwarded_count = host.replies = host.connections = host.served = 0
+            host.first_time = host.last_time = host.ended = host.longest_pause = host.started = 0.0
+            host.is_down = host.has_hung_up = False
+            host.last_outage = 0.0, 0.0
+            host.formats = {}
+        self.is_stale = True
+
+    def name_programs(self) -> None:
+        """Rename the hosts without a given name. The only broker, proxy or reference is named after its role, and
+        another host after its alias."""
+        programs = [host for host in self.all if not host.is_socket]
+        listeners = [host for host in programs if any(link.listens for link in host.links)]
+        roles = Counter(host.role for host in listeners)
+        aliases = Counter(host.alias for host in programs)
+        for host in programs:
             name = ""
-            if is_only:
+            if host.role in ("broker", "proxy", "reference") and roles[host.role] == 1 and host in listeners:
                 name = host.role
             elif is_word(host.alias) and aliases[host.alias] == 1:
                 name = host.alias
-            is_part_of_server = host.is_socket and host.role == "server"
-            if not name and host.addresses and host.role != "unknown" and not is_part_of_server:
+            elif host.addresses and host.role != "unknown" and not host.has_process:
                 name = f"{host.role}:{host.address.rpartition(':')[2]}"
             if name and not host.is_named and name not in self._by_name:
                 self._rename(host, name)
-            host.sent = host.received = host.forwarded_count = host.replies = host.connections = 0
-            host.first_time = host.last_time = host.ended = host.longest_pause = 0.0
-            host.formats = {}
+
+    def add_address(self, host: Host, address: str, port: int) -> None:
+        """Note a socket of a program on a shared address, by which a correction may name that program."""
+        endpoint = write_endpoint(address, port)
+        if endpoint in host.addresses or len(host.addresses) >= ADDRESSES_MAX:
+            return
+        host.addresses = (*host.addresses, endpoint)
+        host.address = host.address or endpoint
+        given_name = self._names.get(endpoint)
+        if given_name and given_name not in self._by_name:
+            self._rename(host, given_name)
+            host.is_named = True
+
+    def merge(self, part: Host, host: Host) -> None:
+        """Add the sockets and the counts of `part` to `host`, and forget `part`."""
+        self.all.remove(part)
+        del self._by_name[part.name]
+        host.links |= part.links
+        host.first_words = part.first_words | host.first_words
+        for other in self.all:
+            other.links = {link._replace(peer=host) if link.peer is part else link for link in other.links}
+            if part in other.first_words:
+                other.first_words.setdefault(host, other.first_words.pop(part))
+        host.formats = dict(Counter(host.formats) + Counter(part.formats))
+        host.sent += part.sent
+        host.received += part.received
+        host.replies += part.replies
+        host.served += part.served
+        host.connections += part.connections
+        host.last_time = max(host.last_time, part.last_time)
         self.is_stale = True
 
     def unused_corrections(self) -> list[str]:
         """Return the names to which the user has given a role, but that no host has."""
         known_names = {name for host in self.all for name in names_of(host)}
         return [name for name in self._corrections.roles if name not in known_names]
+
+    def surveyed_host(self, address: str, port: int, connection: int) -> Host | None:
+        """Return the host to which the layout gives a socket, if any."""
+        program = self.layout.programs.get(SocketId(self.layout.machines.get(address, ""), port, connection))
+        return self._host_of_program(program) if program else None
 
     def _host_of_program(self, program: Program) -> Host:
         if (host := self._programs.get(program)) is None:
@@ -316,6 +344,14 @@ def _find_vantage(hosts: list[Host]) -> Host | None:
     ]
     # The programs of one machine are captured together or not at all.
     return next((host for host in connecting_hosts if not (host.addresses or host.is_socket)), None)
+
+
+def _may_introduce_sender(message: WireMessage) -> bool:
+    """Whether a message is its sender's first to a host, or the login of a client that has looked around first."""
+    sender = message.sender
+    if message.receiver not in sender.first_words:
+        return len(sender.first_words) < FIRST_REQUESTS_MAX
+    return not sender.alias and sender.sent <= LOGIN_MESSAGES_MAX and says("login", message.kind)
 
 
 def _name_like_fields(message: WireMessage) -> Iterator[tuple[str, str]]:
@@ -438,8 +474,8 @@ class _RoleInference:
         ):
             return "reference", "answers_servers"
         # It may be the reference even if none of its requesters is known as a server yet. They are probably servers if
-        # there is a broker, which clients would ask instead, or if they all publish.
-        is_inner = has_broker or all(_has_socket(requester, "PUB") for requester in requesters)
+        # there is a broker, which clients would ask instead, or if they all publish, or may as loose sockets.
+        is_inner = has_broker or all(requester.is_socket or _has_socket(requester, "PUB") for requester in requesters)
         if is_inner and host.has_replied and not _request_targets(host) and _is_asked_for_ranks(host):
             return "reference", "answers_servers"
         if len(servers) < len(requesters) and (host.has_replied or _has_socket(host, "REP")):
@@ -450,7 +486,7 @@ class _RoleInference:
         """A host that could serve or publish, and that asks the reference, is a server that no client has reached."""
         serves = _has_socket(host, "REP", "ROUTER", "PUB") or any(link.listens for link in host.links)
         # On a shared address, its serving sockets may not have been assigned to it. Then it is enough that it is
-        # connected to the broker in the same way as a known server.
+        # connected to the broker in the same way as a known server, or that it registers.
         if host.addresses:
             broker_links = {
                 link for link in host.links if link.socket == "DEALER" and self._role(link.peer) == "broker"
@@ -458,6 +494,7 @@ class _RoleInference:
             serves = serves or any(
                 self._role(other) == "server" and broker_links & other.links for other in self._hosts
             )
+            serves = serves or (not host.is_socket and _asks_for_rank(host))
         if serves and any(self._role(peer) == "reference" for peer in _request_targets(host)):
             return "server", "like_servers"
         return None
@@ -517,6 +554,10 @@ def _has_two_sides(host: Host) -> bool:
 def _is_also_an_end(host: Host) -> bool:
     """Whether a broker shares its address with its own clients or servers."""
     return any(link.peer is host for link in host.links)
+
+
+def _asks_for_rank(host: Host) -> bool:
+    return any(says("asks the reference", word) for words in host.first_words.values() for _key, word in words)
 
 
 def _is_asked_for_ranks(host: Host) -> bool:

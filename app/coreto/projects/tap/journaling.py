@@ -1,12 +1,10 @@
 """Writes a capture's traffic and inferences as journal events.
 
-This is the tap's last stage. Each host gets a lane, and each message becomes a `Sent` and a `Received` event, so the
-web interface can draw a captured system just like Coreto's own cluster.
+This is the tap's last stage. Each program gets a lane, and the loose sockets share one. Each message becomes a `Sent`
+and a `Received` event, so the web interface can draw a captured system just like Coreto's own cluster.
 """
 
 from __future__ import annotations
-
-from typing import Any
 
 import msgspec
 
@@ -16,7 +14,7 @@ from coreto.journal.sink import Sink
 from coreto.journal.traffic_events import Reading
 from coreto.projects.tap.formats.payloads import write_payload
 from coreto.projects.tap.meaning.reading import Meaning
-from coreto.projects.tap.message import Host, WireMessage
+from coreto.projects.tap.message import UNOWNED, Host, WireMessage
 
 OUTSIDE = "cluster"
 """The role and the lane of events that belong to no host."""
@@ -36,23 +34,27 @@ class JournalWriter:
         """How often each host has started again. The number is part of its events' ids."""
         self._hosts: dict[Host, HostSeen] = {}
         self._guesses: dict[str, Inferred] = {}
+        self._has_loose_lane = False
 
     def note(self, event: Event, lane: str, time: float) -> None:
         """Write an event on a lane, whose time never goes back. A log line is exempt, and does not advance it."""
         # A container's log line may arrive before packets that are older than it. If it advanced the lane's time, those
         # packets would be moved forward too, and a request could appear after its reply.
         if isinstance(event, Logged):
-            envelope = self._next_envelope(lane, 0.0) | {"time": time}
+            _lane_time, event_id = self._next_place(lane, 0.0)
         else:
-            envelope = self._next_envelope(lane, time)
-        self._sink(msgspec.structs.replace(event, **envelope))
+            time, event_id = self._next_place(lane, time)
+        self._sink(msgspec.structs.replace(event, lane=lane, time=time, id=event_id))
 
     def restart(self, host: Host) -> None:
         """Begin a new run of a host: its Lamport timestamps may be lower than before."""
         self._runs[host.name] = self._runs.get(host.name, 0) + 1
 
     def host(self, host: Host, time: float) -> None:
-        """Write a host's role and sockets, if they have changed."""
+        """Write a host's name, role and sockets, if they have changed."""
+        if host.is_socket:
+            self._open_loose_lane(time)
+            return
         event = HostSeen(
             role=host.role,
             name=host.name,
@@ -62,9 +64,22 @@ class JournalWriter:
             corrected=host.reason == "corrected",
             alias=host.alias,
         )
-        if self._hosts.get(host) != event:
+        earlier = self._hosts.get(host)
+        if earlier != event:
             self._hosts[host] = event
-            self.note(event, host.name, time)
+            former = earlier.name if earlier and earlier.name != host.name else ""
+            self.note(msgspec.structs.replace(event, former=former), host.name, time)
+
+    def merge_hosts(self, part: Host, host: Host, time: float) -> None:
+        """Write that the events of `part` are about `host`."""
+        if earlier := self._hosts.pop(part, None):
+            self.host(host, time)
+            self.note(msgspec.structs.replace(self._hosts[host], former=earlier.name), host.name, time)
+
+    def _open_loose_lane(self, time: float) -> None:
+        if not self._has_loose_lane:
+            self._has_loose_lane = True
+            self.note(HostSeen(role="unknown", name=UNOWNED, reason="unjoined", is_socket=True), UNOWNED, time)
 
     def guess(self, subject: str, value: str, reason: str, time: float) -> None:
         """Write a conclusion about the whole system, such as its Lamport field, if it has changed."""
@@ -77,43 +92,60 @@ class JournalWriter:
         """Write the two events of one hop: its sending and its receipt. `about_posts` is from `Posts.follow`."""
         sender = message.sender
         receiver = message.receiver
+        if sender.is_socket or receiver.is_socket:
+            self._open_loose_lane(message.time)
         cause = message.origin or message.request
         is_traffic = message.pattern != "subscription"
         stamp, stamp_field = self._stamp(message) if is_traffic else (0, "")
-        # The Lamport timestamp is the sender's own clock only if the sender wrote the message.
-        is_own = message.origin is None and sender.role not in ("broker", "proxy")
-        shared_fields: dict[str, Any] = {
-            "kind": self._kind(message) if is_traffic else message.kind,
-            "message": message.id,
-            "stamp": stamp,
-            "pattern": message.pattern,
-            "topic": message.topic,
-            "act": act,
-        }
+        # The Lamport timestamp is the sender's own clock only if the sender wrote the message, and is one program.
+        is_own = message.origin is None and sender.role not in ("broker", "proxy") and not sender.is_socket
+        kind = self._kind(message) if is_traffic else message.kind
+        message_id = message.id
+        reading = self._reading(message, act) or about_posts
+        if message.lags_behind:
+            reading = msgspec.structs.replace(reading or Reading(), lags_behind=message.lags_behind)
+        sender_lane = sender.lane
+        receiver_lane = receiver.lane
+        time, event_id = self._next_place(sender_lane, message.time)
         self._sink(
             Sent(
-                role=sender.role,
-                peer=receiver.name,
+                role="unknown" if sender.is_socket else sender.role,
+                lane=sender_lane,
+                time=time,
+                id=event_id,
+                peer=receiver_lane,
+                kind=kind,
+                message=message_id,
+                stamp=stamp,
+                pattern=message.pattern,
+                topic=message.topic,
+                act=act,
                 clock=stamp if is_own else 0,
                 size=message.size,
                 cause=cause.id if cause else "",
                 socket=message.sender_socket,
                 format=message.format,
-                payload=write_payload(message.displayed_value),
+                payload=_payload_text(message),
                 stamp_field=stamp_field,
                 request=message.request.id if message.request else "",
-                reading=self._reading(message, act) or about_posts,
+                reading=reading,
                 forwarded=message.origin is not None,
-                **shared_fields,
-                **self._next_envelope(sender.name, message.time),
             )
         )
+        time, event_id = self._next_place(receiver_lane, message.time)
         self._sink(
             Received(
-                role=receiver.role,
-                peer=sender.name,
-                **shared_fields,
-                **self._next_envelope(receiver.name, message.time),
+                role="unknown" if receiver.is_socket else receiver.role,
+                lane=receiver_lane,
+                time=time,
+                id=event_id,
+                peer=sender_lane,
+                kind=kind,
+                message=message_id,
+                stamp=stamp,
+                pattern=message.pattern,
+                topic=message.topic,
+                act=act,
             )
         )
 
@@ -123,6 +155,12 @@ class JournalWriter:
 
     def _stamp(self, message: WireMessage) -> tuple[int, str]:
         """Return the Lamport timestamp, and the keys that lead to it in what is shown of the message."""
+        payload = message.payload
+        if message.origin is None or message.leading or payload.shown_stamp is None:
+            payload.shown_stamp = self._read_stamp(message)
+        return payload.shown_stamp
+
+    def _read_stamp(self, message: WireMessage) -> tuple[int, str]:
         clock = self._meaning.clock(message)
         if clock is None or not isinstance(clock.value, int | float):
             return 0, ""
@@ -144,8 +182,17 @@ class JournalWriter:
         rank = meaning.rank(message) if act in ("rank", "heartbeat") and message.origin is None else None
         return None if rank is None else Reading(rank=rank)
 
-    def _next_envelope(self, lane: str, time: float) -> dict[str, Any]:
-        """Return the lane, time and id of the next event. The time on a lane never goes back."""
+    def _next_place(self, lane: str, time: float) -> tuple[float, str]:
+        """Return the time and id of the next event. The time on a lane never goes back."""
         self._event_count += 1
         time = self._last_times[lane] = max(time, self._last_times.get(lane, 0.0))
-        return {"lane": lane, "time": time, "id": f"{lane}:tap{self._runs.get(lane, 0)}:{self._event_count}"}
+        return time, f"{lane}:tap{self._runs.get(lane, 0)}:{self._event_count}"
+
+
+def _payload_text(message: WireMessage) -> str:
+    """Return a message as JSON. All hops share one payload, which is written only once."""
+    if message.leading:
+        return write_payload(message.displayed_value)
+    payload = message.payload
+    payload.text = payload.text or write_payload(payload.value)
+    return payload.text

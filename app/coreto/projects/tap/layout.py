@@ -33,8 +33,6 @@ class Program:
     """The address and port of its sockets, first of those that listen."""
     name: str
     """A name in its messages, or an empty string."""
-    began: float
-    """When it opened its first connection, in Unix seconds; 0 if the capture does not show its start."""
     is_socket: bool
     """Whether it may be only a part of a program."""
 
@@ -48,6 +46,8 @@ class Layout:
     machines: dict[str, str] = field(default_factory=dict)
     """For each address that programs share, the address that identifies its machine: `::1` gives `127.0.0.1`."""
     programs: dict[SocketId, Program] = field(default_factory=dict)
+    lasting_groups: set[tuple[str, frozenset[SocketId]]] = field(default_factory=set)
+    """The name and the sockets of each program, without the sockets that served a single request."""
 
 
 def write_endpoint(address: str, port: int) -> str:

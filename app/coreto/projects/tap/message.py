@@ -12,6 +12,8 @@ from coreto.projects.tap.formats.payloads import Payload
 
 VISITOR = "coreto"
 """The name of the host from which Coreto itself sends messages into a running project."""
+UNOWNED = "(sockets)"
+"""The name under which all loose sockets are shown together."""
 
 
 class Link(NamedTuple):
@@ -99,8 +101,37 @@ class Host:
     last_outage: tuple[float, float] = (0.0, 0.0)
     """When it last lost all its connections, and when it came back."""
     is_down: bool = False
-    """Whether its container has ended. `connections` does not always show that: if the host was cut off from the
-    network, no packet closes its connections, so they still look open."""
+    """Whether its container or its process has ended. `connections` does not always show that: if the host was cut off
+    from the network, no packet closes its connections, so they still look open."""
+    has_process: bool = False
+    """Whether the operating system knows its process, and so reports its end."""
+    has_hung_up: bool = False
+    """Whether it has closed a lasting connection since it last opened one."""
+    started: float = 0.0
+    """When its current run began."""
+    absent_since: float = 0.0
+    """When its previous run ended, or 0 in its first run."""
+    served: int = 0
+    """How many client requests it has answered."""
+    last_stamp: int = 0
+    """The Lamport timestamp that it sent last."""
+
+    @property
+    def lane(self) -> str:
+        """The name under which it is drawn."""
+        return UNOWNED if self.is_socket else self.name
+
+    @property
+    def is_running(self) -> bool:
+        """A program that opens a socket for each request runs on without any connection."""
+        if self.is_down:
+            return False
+        return self.has_process or self.connections > 0 or not self.has_hung_up
+
+    def begin_run(self, time: float) -> None:
+        self.absent_since = self.ended if self.started else 0.0
+        self.started = time
+        self.is_down = self.has_hung_up = False
 
     def connected_until(self, now: float) -> float:
         return now if self.connections else self.ended
@@ -167,6 +198,8 @@ class WireMessage:
     """For a request: whether its reply came, but the asker's socket dropped it for a wrong envelope."""
     reply_time: float = 0.0
     """For a request that its receiver, a broker, has passed on: when the reply came back to that broker."""
+    lags_behind: int = 0
+    """An earlier Lamport timestamp that this message's should have exceeded, and does not; or 0."""
 
     @property
     def parts(self) -> tuple[Payload, ...]:

@@ -6,6 +6,7 @@ from collections import Counter
 
 import msgspec
 
+from coreto.journal.table_events import Table
 from coreto.projects.tap.wire.packets import PacketReader
 from coreto.texts import N_, _
 
@@ -14,7 +15,7 @@ UNREAD = {
         "Connections that were already open and were not recognised as ZeroMQ: {count}. If they do use ZeroMQ, start "
         "the capture before you start the programs."
     ),
-    "gap": N_("Connections with packets missing from the capture, read only up to the gap: {count}."),
+    "gap": N_("Connections with packets missing from the capture, and so with unread messages: {count}."),
     "unfinished": N_("Connections that end in the middle of a message: {count}."),
     "oversized": N_("Connections read only in part because a frame's declared size is over a gigabyte: {count}."),
     "malformed": N_("Connections read only up to a ZeroMQ protocol error: {count}."),
@@ -86,6 +87,7 @@ class Summary(msgspec.Struct, frozen=True, kw_only=True):
     problems: list[str]
     examined: dict[str, int] = {}
     unexamined: list[str] = []
+    table: Table = Table()
 
 
 def describe_unread(unread: Counter[str]) -> list[str]:

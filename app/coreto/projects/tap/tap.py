@@ -14,7 +14,7 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Hashable, Mapping
 
 from coreto.journal.event import Event
-from coreto.journal.events import CoordinatorNamed, Found, Logged, RoleEnded, RoleStarted
+from coreto.journal.events import CoordinatorNamed, Found, Logged, RoleEnded, RoleStarted, TableChanged
 from coreto.journal.finding_sentences import describe_finding, describe_fix
 from coreto.journal.sink import Sink
 from coreto.projects.tap.chat_message_paths import Posts
@@ -25,15 +25,18 @@ from coreto.projects.tap.crash_logs import SEARCHED_LINES, with_error
 from coreto.projects.tap.findings.dispatcher import Watchers
 from coreto.projects.tap.findings.listing import Findings, Key
 from coreto.projects.tap.findings.lookups import LookupWatcher
+from coreto.projects.tap.findings.programs import CRASH_SECONDS
 from coreto.projects.tap.formats.census import FormatCounts
 from coreto.projects.tap.formats.protobuf import Protobuf
 from coreto.projects.tap.formats.schema import Schema
-from coreto.projects.tap.hosts import Hosts
+from coreto.projects.tap.hosts import LOOPBACK, Hosts
 from coreto.projects.tap.journaling import OUTSIDE, JournalWriter
 from coreto.projects.tap.layout import Layout
 from coreto.projects.tap.meaning.lamport import LamportField
 from coreto.projects.tap.meaning.reading import Meaning
-from coreto.projects.tap.message import Host, WireMessage
+from coreto.projects.tap.message import UNOWNED, Host, WireMessage
+from coreto.projects.tap.owners import Owners
+from coreto.projects.tap.processes import Processes
 from coreto.projects.tap.summary import (
     AnnouncementSummary,
     FindingSummary,
@@ -43,14 +46,20 @@ from coreto.projects.tap.summary import (
     describe_unread,
 )
 from coreto.projects.tap.survey.sharing import SharedAddresses
+from coreto.projects.tap.table.program_table import ProgramTable, outline_of
 from coreto.projects.tap.wire.dns import read_lookup
 from coreto.projects.tap.wire.network import Flow, Network, write_address
 from coreto.projects.tap.wire.packets import PacketReader
 from coreto.projects.tap.wire.tcp import Connections, Stream, connection_error
+from coreto.projects.tap.wire.zmtp import UNKNOWN_SOCKET
 from coreto.texts import _
 
 CHECK_SECONDS = 0.5
 """Seconds of the capture between two checks for what has not happened."""
+TABLE_SECONDS = 1.0
+"""Seconds of the capture between two comparisons of the table's cells."""
+GAP_SECONDS = 20.0
+"""For this long after lost packets, a missing message proves nothing about the programs of that connection."""
 EAGER_HOSTS = 40
 """With more hosts than this, roles are inferred only at each check, and not with each new connection."""
 LINE_CHARACTERS_MAX = 2000
@@ -75,13 +84,14 @@ class Tap:
         after: Tap | None = None,
         layout: Layout | None = None,
         has_direct: bool = True,
+        processes: Processes | None = None,
     ) -> None:
         """`sink` gets the events of a journal, and `on_message` each message. `names` has host names by address.
 
         `after` is a tap that has read the beginning of the same capture (the preview in `files`). This tap takes over
         its hosts and conclusions, so that they hold from the first message on. Only a preview has a `layout`.
 
-        `has_direct` is false if the system's assignment has no direct messages.
+        `has_direct` is false if the system's assignment has no direct messages. Only a live capture has `processes`.
         """
         self.messages = 0
         self._corrections = corrections = corrections or Corrections()
@@ -90,6 +100,10 @@ class Tap:
         self.meaning: Meaning = (
             after.meaning if after else Meaning(self._hosts, self._lamport, corrections, has_direct=has_direct)
         )
+        self._owners: Owners | None = after._owners if after else None
+        if processes and not after:
+            self._owners = Owners(self._hosts, processes)
+        self._given_addresses = {*(names or ()), *corrections.names} - set(LOOPBACK)
         if after:
             self.meaning.infer(is_last=True)
             self._hosts.rewind()
@@ -100,16 +114,23 @@ class Tap:
         self._on_message = on_message
         self._problems = list(protos.problems) if protos else []
         self._unread: Counter[str] = Counter()
-        self._conversations = Conversations(self._hosts, Protobuf(protos), corrections.format, self, self._packet_time)
+        self._conversations = Conversations(
+            self._hosts, Protobuf(protos), corrections.format, self, self._packet_time, self._owners
+        )
         self._connections = Connections(self._conversations, self._hosts.layout.late.get)
         self._network = Network(self._connections.on_segment, self._on_lookup, self._unread)
         self._sources: dict[Hashable, PacketReader] = {}
         self._findings = Findings(self._on_finding)
         self._watchers = Watchers(self._findings, self._hosts, self._has_unread, self.meaning)
-        self._posts = Posts(self.meaning, self._watchers.replicas.on_accepted, self._watchers.replicas.on_copy)
+        self._posts = Posts(self.meaning)
+        self._table = ProgramTable(self._findings, self._hosts, self.meaning, self._posts, self._has_unread)
+        self._table_outline: Hashable = None
+        self._compared_at = 0.0
+        self._excused_until = 0.0
+        """The end of a pause in which the programs could not run, until the capture has reached it."""
         self._is_preview = layout is not None
-        self._dead_coordinators: set[Host] = set()
-        """In a capture: the coordinators whose end the journal has, and that have not come back."""
+        self._departed: set[Host] = set()
+        """In a capture: the programs whose end the journal has, and that have not come back."""
         self._formats = FormatCounts()
         self._log_lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=SEARCHED_LINES))
         self._start_times: dict[str, float] = {}
@@ -152,7 +173,7 @@ class Tap:
         self._first_start = self._first_start or time
         self._update_roles(time)
         if host.is_down:
-            host.is_down = False
+            host.begin_run(time)
             self._write_event(RoleStarted(role=OUTSIDE, name=name), OUTSIDE, time)
 
     def logged(self, name: str, text: str, time: float) -> None:
@@ -187,6 +208,18 @@ class Tap:
             self._findings.add(Key("exited", (host,), str(status)), time, lines=tuple(lines), status=status)
             self._findings.report()
 
+    def end_processes(self, until: float) -> None:
+        """Note the end of each process that had ended by `until`, in Unix seconds."""
+        for host, end_time in self._owners.ended_hosts(until) if self._owners else ():
+            host.is_down = True
+            host.ended = host.ended if host.has_hung_up else end_time
+            self._watchers.coordinators.on_exit(host)
+            self._note_departure(host)
+
+    def excuse_pause(self, until: float) -> None:
+        """Note that the computer slept. Nothing that was due before `until`, on the capture's clock, is overdue."""
+        self._excused_until = until
+
     def finish(self) -> None:
         """End the input."""
         if not self._is_over:
@@ -202,6 +235,20 @@ class Tap:
     def is_late(self) -> bool:
         """Whether some connections are older than the capture, look like ZeroMQ, and need a survey to be read."""
         return self._connections.may_resume
+
+    @property
+    def known_addresses(self) -> set[str]:
+        """The addresses that need no survey: the user has named their one program, or they are this computer's."""
+        local_addresses = self._hosts.local_addresses
+        return {*self._given_addresses, *local_addresses, *(LOOPBACK if local_addresses & set(LOOPBACK) else ())}
+
+    @property
+    def needs_survey(self) -> bool:
+        return self.is_late or bool(self.sharing.candidates(self.known_addresses))
+
+    @property
+    def gap_count(self) -> int:
+        return self._connections.gap_count
 
     @property
     def is_damaged(self) -> bool:
@@ -223,7 +270,7 @@ class Tap:
 
     def hosts(self) -> list[HostSummary]:
         self._update_roles(self._now)
-        return [_host_summary(host) for host in self._hosts.all]
+        return _host_summaries(self._hosts.all)
 
     def summary(self) -> Summary:
         self._lamport.infer()
@@ -234,7 +281,7 @@ class Tap:
             for announcement in self._watchers.coordinators.announcements
         ]
         began = self._network.began or self._first_start
-        counts = count_examined(self._watchers, self._stamped_count, len(announcements))
+        counts = count_examined(self._watchers, self._stamped_count, len(announcements), self._posts.copy_count)
         unanswered = self._conversations.open_requests.values() if self._is_over else ()
         awaited_requests = [
             request for request, direction in unanswered if self._watchers.requesting.is_awaited(request, direction)
@@ -250,13 +297,14 @@ class Tap:
             lamport_fields=self._lamport.fields,
             lamport_reason=self._lamport_reason(),
             coordinator=announcements[-1].coordinator if has_coordinator else None,
-            hosts=[_host_summary(host) for host in self._hosts.all],
+            hosts=_host_summaries(self._hosts.all),
             announcements=announcements,
             findings=[_finding_summary(event) for event in self._findings.current()],
             unread=dict(unread),
             problems=self._all_problems(unread),
             examined=counts,
             unexamined=describe_unexamined(counts, self._watchers, self._hosts, awaited_requests, began, self._now),
+            table=self._table.table(),
         )
 
     # What the conversations report.
@@ -279,7 +327,8 @@ class Tap:
                 self._journal.message(message)
         elif not self._is_preview:  # a preview's findings are not used, and the purposes take time to infer
             act = self.meaning.act(message)
-            about_posts = self._posts.follow(message, act)
+            about_posts = self._posts.follow(message, act, direction.stream.began)
+            self._table.on_message(message, act)
             if self._journal:
                 self._journal.message(message, act, about_posts)
         if message.pattern == "publication" and message.origin is None and self.meaning.is_on_election_topic(message):
@@ -296,15 +345,18 @@ class Tap:
             # It has sent before, and this is its only connection: it has probably started again.
             if self._journal and host.connections <= 1 and host.sent:
                 self._journal.restart(host)
-            if host in self._dead_coordinators:
-                self._dead_coordinators.remove(host)
-                self._write_event(RoleStarted(role=OUTSIDE, name=host.name), OUTSIDE, self._connections.now)
+            self._note_return(host)
         if self._journal and len(self._hosts.all) <= EAGER_HOSTS:
             self._update_roles(self._connections.now)
 
     def on_closed(self, direction: Direction) -> None:
         self.sharing.on_closed(direction)
         self._watchers.on_closed(direction, self._connections.now)
+
+    def on_gap(self) -> None:
+        self._posts.note_hidden_copies()
+        self._hosts_with_unread = None
+        self._excuse(self._connections.now)
 
     def on_broken_off(self, client_stream: Stream) -> None:
         self.sharing.on_attempt(client_stream.flow)
@@ -316,7 +368,8 @@ class Tap:
     def _on_own_message(self, message: WireMessage, direction: Direction) -> None:
         """Take a message that its sender wrote itself: read its Lamport timestamp, and report one that is too low.
 
-        It is too low if it is below the sender's last on this connection, or below that of a message that it had read.
+        It is too low if it is below the sender's last on this connection, or not above that of a message that it had
+        read.
         """
         payload = message.payload
         self._formats.add(payload)
@@ -332,28 +385,32 @@ class Tap:
         if found_stamp and found_stamp.value:
             stamp = payload.stamp = found_stamp.value
             self._stamped_count += 1
+            if self._owners and self._owners.unregistered:
+                self._owners.on_stamp(message.sender, stamp)
+            message.sender.last_stamp = stamp
             sent_before = direction.last_stamped
             direction.last_stamped = payload
             if sent_before and sent_before.stamp > stamp and self._lamport.is_above(sent_before, payload, found_stamp):
                 self._watchers.on_lower_stamp("clock_fell", message, sent_before.stamp, stamp)
-            elif (
-                read_before and read_before.stamp > stamp and self._lamport.is_above(read_before, payload, found_stamp)
-            ):
-                self._watchers.on_lower_stamp("clock_ignored", message, read_before.stamp, stamp)
+            elif read_before and read_before.stamp >= stamp:
+                # The reference need not keep a clock, so it may repeat the request's.
+                is_allowed = read_before.stamp == stamp and message.sender.role not in ("server", "client")
+                if not is_allowed and self._lamport.is_above(read_before, payload, found_stamp):
+                    self._watchers.on_lower_stamp("clock_ignored", message, read_before.stamp, stamp)
 
     def _on_election_topic(self, message: WireMessage) -> None:
-        self._note_dead_coordinator(message.time)  # an election may take less time than there is between two checks
+        self._note_departures(message.time)  # an election may take less time than there is between two checks
         if (announcement := self._watchers.coordinators.on_election_topic(message)) is None:
             return
         event = CoordinatorNamed(
             role=message.sender.role,
-            name=message.sender.name,
+            name=message.sender.lane,
             coordinator=announcement.name,
             how=announcement.how,
             topic=message.topic,
             message=message.id,
         )
-        self._write_event(event, message.sender.name, message.time)
+        self._write_event(event, message.sender.lane, message.time)
 
     # Names.
 
@@ -378,32 +435,87 @@ class Tap:
         self._hosts_with_unread = None
         if self._is_over:
             self._lamport.infer()
+        self.end_processes(now)
+        self._merge_hosts(now)
         self._update_roles(now)
+        if self._excused_until:
+            self._excuse(now)
+            self._excused_until = self._excused_until if now < self._excused_until else 0.0
         self._watchers.check(
             now,
             self._conversations.open_requests.values(),
             self._connections.unanswered.values(),
             is_over=self._is_over,
         )
-        self._note_dead_coordinator(now)
+        self._compare_table(now)
+        self._findings.report()
+        self._note_departures(now)
         if self._journal:
             self._journal.guess("lamport", self._lamport.field or "", self._lamport_reason(), now)
             reason = "corrected" if self._corrections.format else "decoded"
             self._journal.guess("format", ", ".join(sorted(self._formats.names)), reason, now)
 
-    def _note_dead_coordinator(self, now: float) -> None:
-        """In a capture, write the end of the coordinator to the journal. No container engine reports it there, and
-        without the event, the web interface would go on naming the dead server, and a diagram could not find it."""
+    def _excuse(self, time: float) -> None:
+        """Begin every wait again, because the capture does not show what happened until `time`."""
+        self._watchers.requesting.excuse(self._conversations.open_requests.values())
+        self._watchers.programs.excuse_until(time)
+        self._watchers.coordinators.excused_until = time
+        self._table.start_again()
+
+    def _compare_table(self, now: float) -> None:
+        if self._is_preview or (abs(now - self._compared_at) < TABLE_SECONDS and not self._is_over):
+            return
+        self._compared_at = now
+        self._table.compare(self._watchers.running_until(now))
+        if self._journal and (table := self._table.table()).programs:
+            outline = outline_of(table)
+            if outline != self._table_outline or self._is_over:
+                self._table_outline = outline
+                self._write_event(TableChanged(role=OUTSIDE, table=table), OUTSIDE, now)
+
+    def _merge_hosts(self, time: float) -> None:
+        """Join the hosts that have turned out to be one program."""
+        while self._owners and (pair := self._owners.next_merge()):
+            part, host = pair
+            self._hosts.merge(part, host)
+            for holder in (self._conversations, self.meaning, self._posts, self._table):
+                holder.merge_hosts(part, host)
+            self._watchers.merge_hosts(part, host)
+            self._hosts.infer()
+            self._hosts.is_stale = True
+            if self._journal and not part.is_socket:
+                self._journal.restart(host)
+                self._journal.merge_hosts(part, host, time)
+            self._note_return(host)
+
+    def _note_departures(self, now: float) -> None:
+        """In a capture, write the end of each program that has hung up while others ran on. No container engine reports
+        it there."""
         if self._hosts.is_live:
             return
-        host = self._watchers.coordinators.dead_coordinator(now)
-        if host and host not in self._dead_coordinators:
-            self._dead_coordinators.add(host)
+        if coordinator := self._watchers.coordinators.dead_coordinator(now):
+            self._note_departure(coordinator)
+        if any(host.connections for host in self._hosts.all):
+            for host in self._hosts.all:
+                if not (host.is_running or host.is_socket) and now - host.ended >= CRASH_SECONDS:
+                    self._note_departure(host)
+
+    def _note_departure(self, host: Host) -> None:
+        if host not in self._departed:
+            self._departed.add(host)
             self._write_event(RoleEnded(role=OUTSIDE, name=host.name, reason="disconnected"), OUTSIDE, host.ended)
+
+    def _note_return(self, host: Host) -> None:
+        if host in self._departed and host.is_running:
+            self._departed.remove(host)
+            self._write_event(RoleStarted(role=OUTSIDE, name=host.name), OUTSIDE, self._connections.now)
 
     def _update_roles(self, time: float) -> None:
         if self._hosts.is_stale:
             self._hosts.infer()
+            if self._owners:
+                self._merge_hosts(time)
+                self._hosts.name_programs()
             self.meaning.note_roles()
             if self._journal:
                 for host in self._hosts.all:
@@ -418,7 +530,9 @@ class Tap:
             are_old_connections_read = self._hosts.layout.late or not self.is_late
             harmless_errors = ("", "other", "midstream") if are_old_connections_read else ("", "other")
             streams = [
-                stream for stream in self._connections.streams() if connection_error(stream) not in harmless_errors
+                stream
+                for stream in self._connections.streams()
+                if connection_error(stream) not in harmless_errors and not self._has_recovered(stream)
             ]
             ends = [end for stream in streams for end in (stream.flow.source, stream.flow.target)]
             self._hosts_with_unread = {
@@ -427,6 +541,16 @@ class Tap:
             if any(self._hosts.is_shared(write_address(end)) for end in ends):
                 self._hosts_with_unread |= {other for other in self._hosts.all if other.is_socket or other.addresses}
         return host in self._hosts_with_unread
+
+    def _has_recovered(self, stream: Stream) -> bool:
+        """Whether a connection's only trouble is a gap that no longer matters. A lost subscription always does."""
+        for either_stream in (stream, stream.reverse):
+            if either_stream.zmtp.error or either_stream.is_waiting or either_stream.first_sequence is None:
+                return False
+            may_subscribe = either_stream.zmtp.socket in ("SUB", "XSUB", UNKNOWN_SOCKET)
+            if either_stream.resumed_at and (may_subscribe or self._now - either_stream.resumed_at < GAP_SECONDS):
+                return False
+        return True
 
     def _lamport_reason(self) -> str:
         return "unread" if self._lamport.reason == "none" and self._formats.is_unread else self._lamport.reason
@@ -464,6 +588,16 @@ class Tap:
     def _write_event(self, event: Event, lane: str, time: float) -> None:
         if self._journal:
             self._journal.note(event, lane, time)
+
+
+def _host_summaries(hosts: list[Host]) -> list[HostSummary]:
+    """Return an entry for each program, and one for all loose sockets."""
+    summaries = [_host_summary(host) for host in hosts if not host.is_socket]
+    if loose_hosts := [host for host in hosts if host.is_socket]:
+        sockets = tuple(sorted({socket for host in loose_hosts for socket in host.sockets}))
+        sent, received = sum(host.sent for host in loose_hosts), sum(host.received for host in loose_hosts)
+        summaries.append(HostSummary("", UNOWNED, "unknown", "unjoined", False, sockets, "", sent, received))
+    return summaries
 
 
 def _host_summary(host: Host) -> HostSummary:

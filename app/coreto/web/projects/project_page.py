@@ -6,12 +6,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from coreto.commands.tap import TappedProject
 from coreto.journal.event import Event
-from coreto.journal.events import Logged
+from coreto.journal.events import CaptureChanged, Logged, Received
 from coreto.net.own_address import LOOPBACK
 from coreto.output.json_data import data_of, error_data
 from coreto.texts import ExplainedError, _, speaking
@@ -51,9 +51,14 @@ class ProjectPage(ServerPart):
         self.address = f"http://{LOOPBACK}:{self._server.start(listen(LOOPBACK, 0))}/#k={keys.teach}"
 
     def record(self, event: Event) -> None:
-        self._details.record(event)
-        if not isinstance(event, Logged):
-            self._feed.record(event)
+        self.record_all([event])
+
+    def record_all(self, events: Sequence[Event]) -> None:
+        for event in events:
+            if type(event) is not Received:  # the details have a row for each sending
+                self._details.record(event)
+            if type(event) is not Logged:
+                self._feed.record(event)
 
     def clear(self) -> None:
         """Forget all events so far."""
@@ -66,6 +71,8 @@ class ProjectPage(ServerPart):
         # A feed keeps messages only while it is read, and a user who opens the web interface late wants the past too.
         self._reader = self._feed.read()
         next(self._reader)
+        # Without an event of the tap, the page would take the empty journal for that of a cluster that is starting.
+        self._feed.record(CaptureChanged(role="cluster", lane="cluster", state="waiting", time=self._now()))
 
     def routes(self) -> Iterator[Route]:
         yield Route("GET", "/tap/export", "teach", self._send_export)

@@ -14,8 +14,11 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from coreto.journal.event import Event
+from coreto.journal.event_sentences import sentence_for_code
 from coreto.journal.events import Found, Logged, Sent
 from coreto.journal.finding_sentences import describe_fix
+from coreto.journal.table_events import Row, Table
+from coreto.journal.table_sentences import ROW_LABELS, describe_cell
 from coreto.texts import LANGUAGES, speaking
 from coreto.web.server.routes import RouteCall, ServerPart, json_line
 
@@ -37,6 +40,20 @@ def finding_details(finding: Found) -> dict[str, object]:
         with speaking(language):
             advice[language] = describe_fix(finding)
     return {"advice": advice, "order": rank_of(finding)}
+
+
+def table_details(table: Table) -> dict[str, object]:
+    """Return the labels and the cells of a table as text, in each language."""
+    texts = {}
+    for language in LANGUAGES:
+        with speaking(language):
+            texts[language] = {row.name: _row_texts(row) for row in table.rows}
+    return {"texts": texts}
+
+
+def _row_texts(row: Row) -> dict[str, object]:
+    cells = {program: describe_cell(row.name, cell) for program, cell in row.cells.items()}
+    return {"label": sentence_for_code(ROW_LABELS, row.name), "cells": cells}
 
 
 class TappedDetails(ServerPart):

@@ -13,7 +13,7 @@ from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.texts import LANGUAGES, speaking
 from coreto.views.event_descriptions import describe_event
-from coreto.web.projects.tapped_details import finding_details
+from coreto.web.projects.tapped_details import finding_details, table_details
 
 
 class DescribedEvent(msgspec.Struct, frozen=True):
@@ -34,6 +34,8 @@ def with_description(event: Event) -> DescribedEvent:
         undo_command = fault_of(event).undo_command_for(event) if isinstance(event, ev.FaultChanged) else ""
         if isinstance(event, ev.Found):
             fields |= finding_details(event)
+        elif isinstance(event, ev.TableChanged):
+            fields |= table_details(event.table)
     except Exception:  # of any kind: a journal may come from another program, and the web interface must go on
         return DescribedEvent(fields, dict.fromkeys(LANGUAGES, str(fields["event"])))
     return DescribedEvent(fields, sentences, undo_command)

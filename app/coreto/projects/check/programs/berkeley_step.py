@@ -34,8 +34,9 @@ from coreto.projects.check.programs.server_group_steps import (
 )
 from coreto.projects.check.rules.group_rules import MOVE_SECONDS_MIN
 from coreto.projects.check.system.marked_requests import later_time
-from coreto.projects.check.system.time_shift import SHIFT_SECONDS, ZONE_SECONDS
+from coreto.projects.check.system.time_shift import SHIFT_SECONDS
 from coreto.projects.tap.meaning.content import seconds_of
+from coreto.projects.tap.table.clocks import ZONE_SECONDS
 from coreto.roles.role import DRAIN_MAX
 from coreto.wire.codec import encode
 

@@ -21,6 +21,7 @@ from coreto.projects.check.system.traffic import marks_in
 from coreto.projects.compose.plan import VISITOR
 from coreto.projects.tap.meaning.content import Message
 from coreto.projects.tap.meaning.words import says
+from coreto.projects.tap.table.reference import RankRow
 
 READ_SECONDS = 0.5
 """A program is assumed to have acted on a message this many seconds after it has arrived."""
@@ -149,14 +150,13 @@ class Facts(ClientFacts):
 
     @cached_property
     def ranks(self) -> dict[str, int]:
-        """The first rank assigned to each server. Searches the replies to its first five requests, starting with
-        recognised rank requests."""
-        rank_by_server = {}
-        for server, requests in self.requests_to_reference.items():
+        """The first rank assigned to each server, as the table of programs reads it with the final meanings."""
+        row = RankRow(self.meaning)
+        for requests in self.requests_to_reference.values():
             likely_rank_requests = sorted(requests[:5], key=lambda message: self.purpose(message) != "rank")
-            ranks = (self.meaning.rank(reply.wire) for reply in self.replies_to(likely_rank_requests))
-            if (rank := next((rank for rank in ranks if rank is not None), None)) is not None:
-                rank_by_server[server] = rank
+            for reply in self.replies_to(likely_rank_requests):
+                row.on_reply(reply.wire)
+        rank_by_server = {host.name: rank for host, rank in row.first_ranks.items()}
         return {} if self._is_server_count(rank_by_server) else rank_by_server
 
     def _is_server_count(self, ranks: dict[str, int]) -> bool:

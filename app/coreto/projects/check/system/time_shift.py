@@ -20,7 +20,8 @@ from coreto.projects.check.system.facts import READ_SECONDS, Facts
 from coreto.projects.check.system.marked_requests import later_time
 from coreto.projects.compose.link_faults import Overwrite
 from coreto.projects.tap.formats.protobuf import write_varint
-from coreto.projects.tap.meaning.content import Message, seconds_of
+from coreto.projects.tap.meaning.content import Message
+from coreto.projects.tap.table.clocks import ZONE_SECONDS, seconds_ahead
 
 SHIFT_SECONDS = 60.0
 """The changed replies all have the same time: this many seconds after the start of the experiment."""
@@ -30,8 +31,6 @@ MOVE_SECONDS_MIN = 2.0
 """A follower may take an average, so its clock need only move this far."""
 BACK_SECONDS_MIN = 15.0
 """A clock has moved back only beyond this, because a delayed message also looks a few seconds behind."""
-ZONE_SECONDS = 900
-"""Time zones differ by multiples of this. A timestamp may be in any zone, so only the remainder is compared."""
 CONTEXT_BYTES = 8
 """Maximum bytes before the overwritten digits that a firewall rule compares."""
 ISO_LETTERS = len("2026-01-01T12:00:00")
@@ -166,5 +165,5 @@ def _reaction(facts: Facts, reply: Message) -> ShiftReaction | None:
 def _seconds_ahead(message: Message) -> list[float]:
     """Return how many seconds each time value in a message is ahead of the capture's clock, ignoring time zone
     offsets."""
-    times = (seconds_of(leaf.value, message.time) for leaf in message.content.times if not leaf.is_listed)
-    return [math.remainder(time - message.time, ZONE_SECONDS) for time in times if time is not None]
+    leads = (seconds_ahead(leaf, message.time) for leaf in message.content.times if not leaf.is_listed)
+    return [math.remainder(lead, ZONE_SECONDS) for lead in leads if lead is not None]

@@ -147,7 +147,7 @@ class ConnectionWatcher:
         is_shared = self._hosts.is_shared(address)
         if is_shared and self._failed_handshakes[port] > ATTEMPTS_MAX:
             return
-        host = self._hosts.program_at(address, client_stream.began) if is_shared else self._hosts.at(address)
+        host = self._hosts.program_at(address) if is_shared else self._hosts.at(address)
         if is_foreign:
             self._not_zeromq.setdefault((host, port), client_stream.began)
             return
@@ -261,12 +261,11 @@ class ConnectionWatcher:
     def _host_at(self, address: str, time: float) -> Host:
         """Return the host that had an address at `time`. Containers may have swapped their addresses since."""
         if self._hosts.is_shared(address):
-            return self._hosts.program_at(address, time)
+            return self._hosts.program_at(address)
         return self._hosts.by_address(address, time) or self._hosts.at(address)
 
     def _listener_at(self, port: Port, time: float) -> Host:
-        # On a shared address, the time identifies the program that connects, and not the one that should listen.
-        return self._host_at(port.machine, 0.0 if self._hosts.is_shared(port.machine) else time)
+        return self._host_at(port.machine, time)
 
     def _machine_of(self, address: str) -> str:
         return self._hosts.layout.machines.get(address, address)

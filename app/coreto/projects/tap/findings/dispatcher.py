@@ -4,7 +4,7 @@ Three findings have no watcher and are reported here:
 
     no_heartbeat     a server sends no heartbeats to the reference
     clock_fell       a Lamport timestamp is below the sender's last one on that connection
-    clock_ignored    a Lamport timestamp is below one that its sender had read
+    clock_ignored    a Lamport timestamp is not above one that its sender had read
 """
 
 from __future__ import annotations
@@ -17,7 +17,6 @@ from coreto.projects.tap.findings.connecting import ConnectionWatcher
 from coreto.projects.tap.findings.listing import Findings, Key
 from coreto.projects.tap.findings.programs import ProgramWatcher
 from coreto.projects.tap.findings.publishing import PublicationWatcher
-from coreto.projects.tap.findings.replicas import ReplicaWatcher
 from coreto.projects.tap.findings.requesting import RequestWatcher
 from coreto.projects.tap.findings.rivals import CoordinatorWatcher
 from coreto.projects.tap.hosts import Hosts
@@ -50,16 +49,18 @@ class Watchers:
         self.replies = self.publications = self.subscriptions = 0
         self.connecting = ConnectionWatcher(findings, hosts)
         self.requesting = RequestWatcher(findings, hosts, has_unread)
-        self.publishing = PublicationWatcher(findings, hosts, has_unread, meaning.topic)
+        self.publishing = PublicationWatcher(findings, hosts, has_unread, meaning)
         self.programs = ProgramWatcher(findings, hosts, has_unread)
         self.coordinators = CoordinatorWatcher(findings, hosts, meaning)
-        self.replicas = ReplicaWatcher(findings, hosts, has_unread)
+        self._meaning = meaning
         self._findings = findings
         self._hosts = hosts
         self._has_unread = has_unread
         self._request_counts: dict[tuple[Host, Host], tuple[float, int]] = {}
         """For a host and another that it asks: the time of the first request, and the number of requests."""
         self._heartbeat_counts: Counter[Host] = Counter()
+        self._returning_hosts: set[Host] = set()
+        """The hosts that have asked the reference again after their start. Such a request may serve as a heartbeat."""
         self._last_slow_check_at = 0.0
 
     @property
@@ -89,13 +90,14 @@ class Watchers:
         if message.payload.format not in receiver.formats and receiver.role not in _RELAYS:
             self.programs.on_unfamiliar_format(message)
         claims = self.coordinators.claims
-        if claims and (receiver in claims or message.sender in claims):
+        if claims and (receiver in claims or message.sender in claims or message.sender.is_socket):
             self.coordinators.on_message(message)
 
     def on_lower_stamp(self, code: str, message: WireMessage, before: int, after: int) -> None:
         """Note a Lamport timestamp below the last one on its connection, or below one that its sender had read."""
         if message.sender_socket in ("ROUTER", "XPUB") and message.sender.has_one_port:
             return  # it may be a broker or a proxy, of which the capture shows one side
+        message.lags_behind = before
         key = Key(code, (message.sender, message.receiver))
         self._findings.add(key, message.time, message.id, before=before, after=after)
 
@@ -110,7 +112,6 @@ class Watchers:
         self.connecting.on_closed(direction)
         self.programs.on_closed(direction, now)
         self.publishing.on_closed(direction, now)
-        self.replicas.on_closed(direction.stream.number)
 
     def on_subscription(self, message: WireMessage, direction: Direction) -> None:
         self.subscriptions += message.kind == "subscribe" and message.sender.role != "proxy"
@@ -118,7 +119,6 @@ class Watchers:
 
     def _on_reply(self, reply: WireMessage, request: WireMessage) -> None:
         self.replies += 1
-        self.replicas.on_reply(reply)
         self.publishing.subscribing.on_reply(reply, request)
         if reply.payload.format != request.payload.format:
             self.programs.on_crossed_formats(reply, request)
@@ -135,8 +135,18 @@ class Watchers:
         first_time, count = self._request_counts.get((sender, receiver), (message.time, 0))
         self._request_counts[sender, receiver] = first_time, count + 1
         is_after_start = count >= START_REQUESTS or message.time - first_time > START_SECONDS
-        if (is_after_start and receiver.role == "reference") or (kind and says("heartbeat", kind)):
+        if kind and says("heartbeat", kind):
             self._heartbeat_counts[sender] += 1
+        elif is_after_start and receiver.role == "reference":
+            self._returning_hosts.add(sender)
+            if self._meaning.act(message) not in ("servers", "time"):
+                self._heartbeat_counts[sender] += 1
+
+    def merge_hosts(self, part: Host, host: Host) -> None:
+        self._findings.withdraw_about(part)
+        self._heartbeat_counts[host] += self._heartbeat_counts.pop(part, 0)
+        self.publishing.merge_hosts(part, host)
+        self.coordinators.merge_hosts(part, host)
 
     # What did not happen.
 
@@ -149,7 +159,7 @@ class Watchers:
         is_over: bool,
     ) -> None:
         """`open_requests` have no reply yet; `unanswered_streams` are connections whose SYN has no answer."""
-        running_until = self._running_until(now)
+        running_until = self.running_until(now)
         self.requesting.check(running_until, open_requests, is_over=is_over)
         self.coordinators.check(running_until, is_over=is_over)
         if is_over or abs(now - self._last_slow_check_at) >= SLOW_CHECK_SECONDS:
@@ -158,10 +168,8 @@ class Watchers:
             self.connecting.check(now, unanswered_streams)
             self.publishing.check(running_until, is_over=is_over)
             self.programs.check(running_until, open_requests)
-            self.replicas.check(running_until)
-        self._findings.report()
 
-    def _running_until(self, now: float) -> float:
+    def running_until(self, now: float) -> float:
         """Return `now`, or when the last program ended: nobody waits in the part of a capture that comes after that."""
         if self._hosts.is_live or any(host.connections for host in self._hosts.all):
             return now
@@ -173,8 +181,8 @@ class Watchers:
         if reference is None:
             return
         servers = [host for host in self._hosts.all if host.role == "server" and not host.is_socket]
-        if any(link.peer.role == "unknown" and link.peer.addresses for link in reference.links):
-            # A socket of an unknown program talks to the reference, and may send any server's heartbeats. So findings
+        if any(host.is_socket for host in (+self._heartbeat_counts or self._returning_hosts)):
+            # A socket of an unknown program may send any server's heartbeats. So findings
             # are only withdrawn here.
             servers = [host for host in servers if self._heartbeat_counts[host]]
         for server in servers:
@@ -182,7 +190,7 @@ class Watchers:
             if may_have_unseen_links and all(link.peer is not reference for link in server.links):
                 continue
             key = Key("no_heartbeat", (server, reference))
-            if self._heartbeat_counts[server]:
+            if self._heartbeat_counts[server] or self._may_beat_otherwise(server):
                 self._findings.withdraw(key)
             elif (
                 not self._findings.has(key)
@@ -190,6 +198,10 @@ class Watchers:
                 and not self._has_unread(server)
             ):
                 self._findings.add(key, now)
+
+    def _may_beat_otherwise(self, server: Host) -> bool:
+        """Whether its other requests to the reference may be what this system has for heartbeats."""
+        return server in self._returning_hosts and not self.heartbeats
 
     def _is_heartbeat_overdue(self, server: Host, servers: list[Host]) -> bool:
         lifetime = server.last_time - server.first_time

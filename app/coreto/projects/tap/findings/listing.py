@@ -21,6 +21,17 @@ LOST_REQUESTS = ("no_delimiter", "same_routing_id", "second_peer", "unasked_repl
 """A request that one of these findings explains is not reported as `unanswered`."""
 LOST_PUBLICATIONS = ("not_forwarded", "slow_joiner", "no_body", "no_publication", "queue_full")
 """The findings that explain why publications did not arrive."""
+DISAGREEMENTS = (
+    "follows_other",
+    "clocks_differ",
+    "same_rank",
+    "wrongly_listed",
+    "not_copied",
+    "channels_differ",
+    "received_again",
+    "keeps_refusing",
+)
+"""The findings that come from the table of programs."""
 ORDER = (
     "unresolved",
     "wrong_socket",
@@ -43,8 +54,15 @@ ORDER = (
     "silent",
     "no_coordinator",
     "two_coordinators",
+    "same_rank",
+    "follows_other",
     "not_copied",
+    "channels_differ",
+    "keeps_refusing",
+    "received_again",
     "no_heartbeat",
+    "wrongly_listed",
+    "clocks_differ",
     "unheard",
     "prefix_topic",
     "clock_fell",
@@ -58,7 +76,7 @@ _INFERRED_CODES = frozenset(
         "clock_ignored",
         "no_coordinator",
         "two_coordinators",
-        "not_copied",
+        *DISAGREEMENTS,
         "no_heartbeat",
         "mixed_formats",
         "same_name",
@@ -143,6 +161,22 @@ class Findings:
     def has(self, key: Key) -> bool:
         return key in self._findings
 
+    def keys_of(self, *codes: str) -> list[Key]:
+        return [key for key in self._findings if key.code in codes]
+
+    def withdraw_about(self, host: Host) -> None:
+        for key in [key for key in self._findings if host in key.hosts]:
+            self.withdraw(key)
+
+    def put(self, case: Case) -> None:
+        """Add a finding that has this one case, or bring its values up to date."""
+        finding = self._findings.get(case.key)
+        if finding is None:
+            self.add(case.key, case.time, case.message, (), **case.fields)
+        elif next(iter(finding.cases.values())).fields != case.fields:
+            finding.cases = {case.message: case}
+            self._changed[case.key] = None
+
     def hosts_named(self, index: int, *codes: str) -> set[Host]:
         """Return the hosts that the findings with these codes name first (0) or last (-1)."""
         return {key.hosts[index] for key in self._findings if key.code in codes}
@@ -153,13 +187,8 @@ class Findings:
         cases_by_key = {case.key: case for case in cases}
         for key in [key for key in self._findings if key.code in codes and key not in cases_by_key]:
             self.withdraw(key)
-        for key, case in cases_by_key.items():
-            finding = self._findings.get(key)
-            if finding is None:
-                self.add(key, case.time, case.message, (), **case.fields)
-            elif next(iter(finding.cases.values())).fields != case.fields:
-                finding.cases = {case.message: case}
-                self._changed[key] = None
+        for case in cases_by_key.values():
+            self.put(case)
 
     def withdraw(self, key: Key, message: str | None = None) -> None:
         """Withdraw the case that a message shows, or else the whole finding."""

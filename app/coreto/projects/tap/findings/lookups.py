@@ -5,6 +5,9 @@ query cross the network: those for a wrong name, and those for a container that 
 
 When Coreto runs the project, its own name server knows all containers, so a failed lookup is reported at once. In a
 capture file the two cases look alike, so a name is reported only if it is still asked for after `MISSING_SECONDS`.
+
+A capture also has the lookups of browsers and system services. So a failure counts only if a named container asked, or
+if the name looks like that of a role, such as `broker`.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ import re
 
 from coreto.projects.tap.findings.listing import Findings, Key
 from coreto.projects.tap.hosts import NAMES_MAX, Hosts, names_of
+from coreto.projects.tap.meaning.words import says
 from coreto.projects.tap.message import Host
 from coreto.projects.tap.wire.dns import Lookup
 
@@ -48,18 +52,25 @@ class LookupWatcher:
             for host in self._failed.pop(label, ()):
                 self._findings.withdraw(Key("unresolved", (host,), label))
             return
-        # A name without a dot is meant to be a container's. A failure for any other counts only if a known host asked.
+        # A name without a dot is meant to be a container's. A failure for any other counts only if a container asked.
         is_short = "." not in lookup.name
+        asker = self._hosts.by_address(client_address)
+        is_watched = self._hosts.is_live or (asker is not None and asker.is_named)
+        if not (is_watched or (is_short and says("role's host", label))):
+            return
         # A name server that cannot be reached gives no answer at all, so a repeated question must count too.
         is_unanswered = lookup.is_question and is_short and not self._hosts.is_live
-        if is_unanswered or (lookup.failed and (is_short or self._hosts.by_address(client_address))):
+        if is_unanswered or lookup.failed:
             if len(self._first_asked_at) < NAMES_MAX:
                 self._first_asked_at.setdefault((client_address, label), time)
             since = self._first_asked_at.get((client_address, label), time)
             if self._hosts.is_live:
                 self._report(self._hosts.at(client_address), lookup.name, since)
             elif time - since >= MISSING_SECONDS:
-                self.add(self._hosts.at(client_address), lookup.name, since)
+                self.add(self._asker_at(client_address), lookup.name, since)
+
+    def _asker_at(self, address: str) -> Host:
+        return self._hosts.program_at(address) if self._hosts.is_shared(address) else self._hosts.at(address)
 
     def on_line(self, host: Host, text: str, time: float) -> None:
         if match := _IN_LOG.search(text):

@@ -23,6 +23,7 @@ from coreto.projects.tap.findings.feeds import FORWARD_SECONDS, Feed, HostFeeds,
 from coreto.projects.tap.findings.listing import FINDINGS_MAX, LOST_PUBLICATIONS, Case, Findings, Key
 from coreto.projects.tap.findings.subscribing import SubscriptionWatcher
 from coreto.projects.tap.hosts import Hosts
+from coreto.projects.tap.meaning.reading import Meaning
 from coreto.projects.tap.meaning.words import says
 from coreto.projects.tap.message import Host, WireMessage
 
@@ -32,6 +33,7 @@ UNWANTED_MAX = 10_000
 UNWANTED_BYTES_MAX = 8 << 20
 SETTLE_SECONDS = 0.25
 """A subscription that has crossed the network is in force after this long."""
+RECONNECT_SECONDS = 3.0
 REPEATS_MIN = 3
 """This many publications without a body, or reports of a full TCP window, are needed for a finding. Fewer may be
 intended signals, or a short burst."""
@@ -48,11 +50,9 @@ _CODES = ("no_subscription", "no_publisher", "wrong_topic", "prefix_topic", *LOS
 class PublicationWatcher:
     """Detects lost or malformed publications on each publisher connection whose handshake was captured."""
 
-    def __init__(
-        self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], election_topic: str
-    ) -> None:
+    def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], meaning: Meaning) -> None:
         self._feeds_by_host: dict[Host, HostFeeds] = defaultdict(HostFeeds)
-        self.subscribing = SubscriptionWatcher(findings, hosts, self._feeds_by_host, election_topic)
+        self.subscribing = SubscriptionWatcher(findings, hosts, self._feeds_by_host, meaning)
         self.signals: dict[Host, Tally] = {}
         """Each publisher's bare topics that may be meant as signals."""
         self.gaps: dict[Host, Tally] = {}
@@ -88,6 +88,13 @@ class PublicationWatcher:
                 self._cases_of_closed_feeds |= {case.key: case for case in self._cases_of(feed, now, is_last=True)}
             self._feeds_by_host[feed.direction.sender].outlets.remove(feed)
             self.subscribing.on_closed(feed)
+
+    def merge_hosts(self, part: Host, host: Host) -> None:
+        added = self._feeds_by_host.pop(part, HostFeeds())
+        feeds = self._feeds_by_host[host]
+        feeds.outlets += added.outlets
+        feeds.inlets += added.inlets
+        feeds.topics |= added.topics
 
     def on_subscription(self, message: WireMessage, direction: Direction) -> None:
         """Note that a subscription begins or is cancelled. The socket's model has already applied it."""
@@ -164,7 +171,9 @@ class PublicationWatcher:
             is_for_unseen = (
                 message.receiver_socket == "XSUB" and topic is not None and topic not in self._subscribed_topics
             )
-            if not (message.was_forwarded or is_for_unseen) and (socket := self._outlet_type_of(message.receiver)):
+            if message.was_forwarded or is_for_unseen or _is_reconnecting(message.receiver, message.time):
+                continue
+            if socket := self._outlet_type_of(message.receiver):
                 key = Key("unheard", (message.sender, message.receiver), message.topic)
                 self._findings.add(key, message.time, message.id, topic=message.topic, socket=socket)
         self.subscribing.count_unused(self._feeds.values())
@@ -252,6 +261,12 @@ class PublicationWatcher:
             for publication in last_arrivals
         )
         return had_body or self.subscribing.expects_content(message.topic)
+
+
+def _is_reconnecting(proxy: Host, time: float) -> bool:
+    """Whether a proxy has just restarted. Publishers then send what they have queued, before the subscribers are
+    back."""
+    return proxy.absent_since > 0 and time - proxy.started < RECONNECT_SECONDS
 
 
 def _tally_odd_shape(subscription: Subscription, message: WireMessage, previous: WireMessage | None) -> None:

@@ -113,6 +113,10 @@ class RequestWatcher:
         if self.reported:
             self.withdraw_finding(request)
 
+    def excuse(self, open_requests: Iterable[tuple[WireMessage, Direction]]) -> None:
+        """Never report these requests: their replies may be missing only from the capture."""
+        self._last_checked_number = max([self._last_checked_number, *(request.number for request, _ in open_requests)])
+
     def withdraw_finding(self, request: WireMessage) -> None:
         if (key := self.reported.pop(request.number, None)) is not None:
             self._findings.withdraw(key, request.id)

@@ -3,17 +3,19 @@ coordinator (`two_coordinators`).
 
 A *claim* is a server announcing itself, and claims by two different servers form a *pair*. A pair alone is not a bug:
 servers that start in sequence may each announce themselves, with the earlier ones stepping down silently. A pair is
-reported only if the later claim never reached the earlier server, or if the pair is *contested*.
+reported only if the later claim never reached the earlier server, if the pair is *contested*, or if both work on for
+long without a sign that one follows the other.
 
 In the bully algorithm, a server of higher rank answers a claim at once with its own. So a prompt second claim,
 an *objection*, just reverses the pair; ranks are not compared. The pair is contested if the earlier server claims again
-after `OBJECTION_SECONDS`, or if the two keep objecting to each other.
+after `OBJECTION_SECONDS`, or if the two keep objecting to each other. A crash or a restart in between is a reason for a
+new election, so a claim after that begins a new pair.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from coreto.projects.tap.findings.listing import Case, Findings, Key
 from coreto.projects.tap.findings.programs import GONE_SECONDS
@@ -23,6 +25,7 @@ from coreto.projects.tap.meaning.message_kinds import Shape
 from coreto.projects.tap.meaning.reading import Meaning
 from coreto.projects.tap.meaning.words import says
 from coreto.projects.tap.message import Host, WireMessage
+from coreto.projects.tap.table.row import SETTLE_REQUESTS
 
 ANNOUNCEMENTS_MAX = 1000
 COPY_SECONDS = 0.01
@@ -42,6 +45,11 @@ class _ClaimPair:
     later: Announcement
     objections: int = 0
     is_contested: bool = False
+    served_before: int = field(init=False)
+    """How many client requests the earlier claimant had answered when the pair was formed."""
+
+    def __post_init__(self) -> None:
+        self.served_before = self.earlier.sender.served
 
 
 class CoordinatorWatcher:
@@ -53,6 +61,8 @@ class CoordinatorWatcher:
         self.announcements: dict[Announcement, WireMessage] = {}
         """The latest announcements, each with the first message of its shape, which `_forget_misread` classifies
         again."""
+        self.excused_until = 0.0
+        """The end of the latest gap in the capture, which may hide an announcement."""
         self._examples: dict[Shape, WireMessage] = {}
         self._findings = findings
         self._hosts = hosts
@@ -62,13 +72,38 @@ class CoordinatorWatcher:
         self._last_heard_at: dict[tuple[Host, Host], float] = {}
         """For a claimant and another host: when it last got that host's message, directly or on the topic of
         elections."""
+        self._last_coordinated_at: dict[Host | None, float] = {}
+        """When each claimant last sent a message with which it may follow another server; None is any loose socket."""
+
+    def merge_hosts(self, part: Host, host: Host) -> None:
+        """Unless `part` is loose, it is a new run of `host`, whose earlier claim is void."""
+        if not part.is_socket:
+            self.on_exit(host)
+        self.on_exit(part)
+        self.announcements = {
+            announcement._replace(
+                sender=host if announcement.sender is part else announcement.sender,
+                coordinator=host if announcement.coordinator is part else announcement.coordinator,
+            ): example
+            for announcement, example in self.announcements.items()
+        }
 
     def on_message(self, message: WireMessage) -> None:
-        """Take a message from or to a claimant."""
+        """Take a message from or to a claimant, or from a loose socket."""
+        if self._pairs and message.origin is None and self._may_coordinate(message):
+            self._last_coordinated_at[None if message.sender.is_socket else message.sender] = message.time
         if message.receiver in self.claims and (self._meaning.is_on_election_topic(message) or message.origin is None):
             self._last_heard_at[message.receiver, message.author] = message.time
-        if self._pairs and message.origin is None and message.pattern == "request":
+        if self._pairs and message.origin is None and message.pattern in ("request", "reply"):
             self._check_for_step_down(message)
+
+    def _may_coordinate(self, message: WireMessage) -> bool:
+        """Whether a message asks for the time, or goes to other servers for a purpose that may depend on who
+        coordinates."""
+        if message.pattern == "reply":
+            return False
+        act = self._meaning.act(message)
+        return act == "time" or (act in ("", "heartbeat") and self._meaning.lane(message) in ("peer", "topic"))
 
     def on_election_topic(self, message: WireMessage) -> Announcement | None:
         """Return the announcement that a publication makes, if it is a new one."""
@@ -113,6 +148,9 @@ class CoordinatorWatcher:
             if other is sender or not other.connections or earlier.name == announcement.name:
                 continue
             pair = self._pairs.get((sender, other))
+            if pair is not None and self._was_disturbed(pair.later.time):
+                del self._pairs[sender, other]
+                pair = None
             # Without a pair in which the sender is the earlier claimant, it is the later one. With one, it claims
             # again: that is a contest if it is late or one objection too many, and otherwise an objection.
             if pair is None:
@@ -126,6 +164,17 @@ class CoordinatorWatcher:
                 del self._pairs[sender, other]
                 self._pairs[other, sender] = _ClaimPair(earlier, announcement, pair.objections + 1)
         self.claims[sender] = announcement
+
+    def _was_disturbed(self, since: float) -> bool:
+        """Whether a program that elections depend on has ended or restarted since a time."""
+        for host in self._hosts.all:
+            if host.is_socket or host.role not in ("server", "reference", "proxy"):
+                continue
+            if host.absent_since and host.started > since:
+                return True
+            if not host.is_running and host.ended > since:
+                return True
+        return False
 
     def on_exit(self, host: Host) -> None:
         self.claims.pop(host, None)
@@ -142,7 +191,7 @@ class CoordinatorWatcher:
             return None
         if host.is_down:
             return host
-        if host.connections or not host.ended:
+        if host.is_running:
             return None
         if latest.sender.is_socket and latest.sender.connections:  # that loose socket may be the coordinator's own
             return None
@@ -161,7 +210,7 @@ class CoordinatorWatcher:
         host = self.dead_coordinator(now)
         if host is None or self._hosts.is_partial:
             return
-        deadline = host.ended + ELECTION_SECONDS
+        deadline = max(host.ended, self.excused_until) + ELECTION_SECONDS
         if any(
             other.first_time <= host.ended and other.connected_until(now) >= deadline
             for other in self._other_servers(host)
@@ -174,8 +223,18 @@ class CoordinatorWatcher:
             key = Key("two_coordinators", hosts)
             later = pair.later
             is_due = now - later.time >= YIELD_SECONDS or (is_over and pair.is_contested)
-            if is_due and self._is_running(pair) and self._is_proven(pair) and not self._findings.has(key):
+            is_proven = self._is_proven(pair) or self._works_alone(pair, now)
+            if is_due and self._is_running(pair) and is_proven and not self._findings.has(key):
                 self._findings.add(key, later.time, later.message)
+
+    def _works_alone(self, pair: _ClaimPair, now: float) -> bool:
+        """Whether the earlier claimant has long been serving clients, and neither claimant has turned to another
+        server. A follower would have asked its coordinator for the time by now."""
+        earlier, later = pair.earlier.sender, pair.later.sender
+        if self._hosts.is_partial or not later.is_running or now - pair.later.time < ELECTION_SECONDS:
+            return False
+        last_times = (self._last_coordinated_at.get(host, 0.0) for host in (earlier, later, None))
+        return earlier.served - pair.served_before >= SETTLE_REQUESTS and max(last_times) < pair.later.time
 
     def undecided(self) -> list[tuple[str, str]]:
         """Return the names of each earlier coordinator that may or may not have given way, and of the later one."""
@@ -202,26 +261,24 @@ class CoordinatorWatcher:
         last_heard_at = self._last_heard_at.get((host, pair.later.sender), 0.0)
         return last_heard_at < pair.later.time - OBJECTION_SECONDS
 
-    def _check_for_step_down(self, request: WireMessage) -> None:
+    def _check_for_step_down(self, message: WireMessage) -> None:
         """A server has given way if it asks a later coordinator for the time, or calls it the coordinator."""
-        if (own_claim := self.claims.get(request.sender)) is None:
+        if (own_claim := self.claims.get(message.sender)) is None:
             return
         later_claimants = [host for host, claim in self.claims.items() if claim.time > own_claim.time]
-        asks_for_time = request.receiver in later_claimants and (
-            self._meaning.act(request) == "time" or says("synchronise", request.kind)
-        )
-        if asks_for_time or (
-            later_claimants and self._meaning.coordinator(request) in [host.name for host in later_claimants]
-        ):
-            self._step_down(request.sender)
+        if not later_claimants:
+            return
+        asks_later_one = message.pattern == "request" and message.receiver in later_claimants
+        is_for_time = self._meaning.act(message) == "time" or says("synchronise", message.kind)
+        if (asks_later_one and is_for_time) or self._meaning.named_coordinator(message) in later_claimants:
+            self._step_down(message.sender)
 
     def _step_down(self, host: Host) -> None:
         """Note that a host accepts another one as coordinator."""
         if self.claims.pop(host, None) is not None:
             for hosts in [hosts for hosts in self._pairs if host in hosts]:
                 del self._pairs[hosts]
-                if hosts[0] is host:
-                    self._findings.withdraw(Key("two_coordinators", hosts))
+                self._findings.withdraw(Key("two_coordinators", hosts))
 
 
 def _is_copy(announcement: Announcement, previous: Announcement) -> bool:

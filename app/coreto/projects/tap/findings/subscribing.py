@@ -30,6 +30,7 @@ from coreto.projects.tap.findings.listing import Case, Findings, Key
 from coreto.projects.tap.formats.payloads import WORD_MAX, leaves
 from coreto.projects.tap.hosts import Hosts
 from coreto.projects.tap.meaning.content import content_of
+from coreto.projects.tap.meaning.reading import Meaning
 from coreto.projects.tap.meaning.replies import status_of
 from coreto.projects.tap.message import Host, WireMessage
 from coreto.projects.tap.wire.network import write_address
@@ -60,8 +61,9 @@ class SubscriptionWatcher:
     """Examines subscriptions that have received no publications."""
 
     def __init__(
-        self, findings: Findings, hosts: Hosts, feeds_by_host: Mapping[Host, HostFeeds], election_topic: str
+        self, findings: Findings, hosts: Hosts, feeds_by_host: Mapping[Host, HostFeeds], meaning: Meaning
     ) -> None:
+        self._meaning = meaning
         self.deliveries = 0
         """The number of publications that have reached a subscriber other than a proxy."""
         self.undecided: dict[Host, str] = {}
@@ -69,7 +71,7 @@ class SubscriptionWatcher:
         self._findings = findings
         self._hosts = hosts
         self._feeds_by_host = feeds_by_host
-        self._is_for_elections = partial(has_whole_name, name=election_topic, at_start=True)
+        self._is_for_elections = partial(has_whole_name, name=meaning.topic, at_start=True)
         self._watched_subscriptions: list[Subscription] = []
         self._recent_replies: deque[WireMessage] = deque(maxlen=16)
         self._subscribed: set[tuple[Host, ...]] = set()
@@ -80,7 +82,10 @@ class SubscriptionWatcher:
 
     def begin(self, message: WireMessage) -> Subscription:
         """Return the record of a new subscription, and begin to count the words of requests for it."""
-        was_named = any(message.frames[0][1:] in reply.body for reply in self._recent_replies)
+        topic = message.frames[0][1:]
+        was_named = any(
+            topic in reply.body or _has_field(reply.request, message.topic) for reply in self._recent_replies
+        )
         subscription = Subscription(message.topic, message.time, message.id, was_named)
         self._subscribed.add((message.sender, message.receiver))
         if message.sender_socket == "SUB" and not self._is_for_elections(message.topic):
@@ -284,10 +289,14 @@ class SubscriptionWatcher:
                 return make_case(subscription, word=published_topic, cause="spelling")
         sent_before, delivered_before = feed.work_before
         is_busy = max(reader.sent - sent_before, self.deliveries - delivered_before) >= WORK_MIN
-        is_never_named = not any(_is_named(subscription, user_names) for subscription in overdue)
-        return (
-            make_case(overdue[0]) if is_busy and reader.role == "client" and not feed.sent and is_never_named else None
+        # A channel that exists may simply be quiet.
+        is_never_named = not any(
+            _is_named(subscription, user_names) or self._meaning.is_chat_name(subscription.topic)
+            for subscription in overdue
         )
+        if not (is_busy and is_never_named) or feed.sent:
+            return None
+        return make_case(overdue[0]) if reader.role == "client" else None
 
     def _has_waited(self, feed: Feed, subscription: Subscription, now: float) -> bool:
         """Whether a subscription has brought nothing for long enough to be suspicious.
@@ -302,6 +311,10 @@ class SubscriptionWatcher:
         ):
             return False
         return min(now, subscription.ended) - subscription.time >= QUIET_SECONDS
+
+
+def _has_field(request: WireMessage | None, text: str) -> bool:
+    return request is not None and text in content_of(request).texts
 
 
 def _was_closed_at_once(feed: Feed) -> bool:

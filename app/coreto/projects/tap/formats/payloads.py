@@ -13,6 +13,8 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any
 
+import msgspec
+
 from coreto.projects.tap.formats.base import LIKELY, Format
 from coreto.projects.tap.formats.binary_json import Bson
 from coreto.projects.tap.formats.cbor import Cbor
@@ -38,6 +40,8 @@ SHOWN_CHARACTERS = 2000
 SHOWN_TEXT = 400
 SHOWN_DEPTH = 8
 """About how much of a payload a journal gets: in all, of one string, and levels of nesting."""
+PLAIN_FIELDS_MAX, PLAIN_KEY_MAX, PLAIN_TEXT_MAX = 10, 16, 80
+"""Two maps within these limits need no more than `SHOWN_CHARACTERS`."""
 WORD_MAX = 64
 """Maximum length of a kind, a topic or a name."""
 TIME_MIN = 10**9
@@ -58,7 +62,19 @@ _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
 class Payload:
     """A decoded body, shared by every hop of a message."""
 
-    __slots__ = ("_numbers", "codec", "content", "failed_format", "format", "kind", "route", "stamp", "value")
+    __slots__ = (
+        "_numbers",
+        "codec",
+        "content",
+        "failed_format",
+        "format",
+        "kind",
+        "route",
+        "shown_stamp",
+        "stamp",
+        "text",
+        "value",
+    )
 
     def __init__(self, format_name: str, value: Any, kind: str = "", codec: Format | None = None) -> None:  # noqa: ANN401
         self.format = format_name
@@ -77,6 +93,9 @@ class Payload:
         only within one route, because field 3 of another type of message means something else."""
         self.content: Any = None
         """Its values as `meaning.content` lists them, once they have been asked for."""
+        self.text = ""
+        self.shown_stamp: tuple[int, str] | None = None
+        """What the journal shows of it, and the Lamport timestamp with its keys. All hops share them."""
         self._numbers: dict[str, int] | None = None
 
     def number(self, key: str) -> int | None:
@@ -225,7 +244,33 @@ def path_to(value: object, key: str) -> str:
 
 def write_payload(value: object) -> str:
     """Return a value as JSON. What is too long or too deep is replaced by `…`."""
+    if _is_small_and_plain(value):
+        return msgspec.json.encode(value).decode()
     return json.dumps(_Shortener().shorten(value, 0), ensure_ascii=False, separators=(",", ":"))
+
+
+def _is_small_and_plain(value: object, *, is_outermost: bool = True) -> bool:
+    """Whether a value is a small map of texts and numbers, with at most one such map inside. Most messages are, and
+    `_Shortener` would only copy them."""
+    if type(value) is not dict or len(value) > PLAIN_FIELDS_MAX:
+        return False
+    may_nest = is_outermost
+    for key, inner in value.items():
+        kind = type(inner)
+        if type(key) is not str or len(key) > PLAIN_KEY_MAX or not key.isascii():
+            return False
+        if kind is str:
+            is_plain = len(inner) <= PLAIN_TEXT_MAX and inner.isprintable()  # which half of a surrogate pair is not
+        elif kind is int or kind is float:
+            is_plain = abs(inner) < 1 << 63  # false for NaN too
+        elif kind is dict:
+            is_plain = may_nest and _is_small_and_plain(inner, is_outermost=False)
+            may_nest = False
+        else:
+            is_plain = kind is bool or inner is None
+        if not is_plain:
+            return False
+    return True
 
 
 def write_word(raw: bytes) -> str:

@@ -33,6 +33,7 @@ _TIME_TEXT = re.compile(r"\d{1,2}:\d\d|\d{4}-\d\d-\d\d|\d\d/\d\d/\d\d")
 _UNIX_TEXT = re.compile(r"\d{10,19}(\.\d+)?")
 _IDENTIFIER = re.compile(r"[0-9a-f]{8}-?[0-9a-f]{4}[0-9a-f-]{4,24}", re.IGNORECASE)
 _SEPARATOR = re.compile(r"""[\s,;:|=()\[\]{}"']+""")
+_PLAIN_TYPES = frozenset({str, int, float, bool})
 
 Path = tuple[str, ...]
 
@@ -59,17 +60,36 @@ class Content:
         for index, part in enumerate(wire.leading):
             _collect_leaves(fields_of(part), (f"#{index}",), False, leaves, is_top=True)
         _collect_leaves(fields_of(wire.payload), (), False, leaves, is_top=True)
-        leaves.sort(key=lambda leaf: len(leaf.path))
+        leaves.sort(key=_depth)
         self.leaves = leaves
         """The outermost first."""
-        self.fields = {leaf.path: leaf.value for leaf in leaves if not leaf.is_listed}
-        self.times = [leaf for leaf in leaves if _is_time(leaf.value, wire.time)]
-        self.texts = [leaf.value for leaf in leaves if type(leaf.value) is str and leaf.value]
-        self.counters = [leaf for leaf in leaves if not leaf.is_listed and is_counter(leaf.value)]
+        self.fields: dict[Path, object] = {}
+        self.times: list[Leaf] = []
+        self.texts: list[str] = []
+        self.counters: list[Leaf] = []
         """The values that could be a logical clock."""
-        self.structure = frozenset(leaf.path for leaf in leaves if not leaf.is_listed and _is_set(leaf))
+        set_paths = []
+        # One loop for all, because every captured message passes through here.
+        for leaf in leaves:
+            path, value, is_listed = leaf
+            if type(value) is str and value:
+                self.texts.append(value)
+            if is_counter(value):
+                if not is_listed:
+                    self.counters.append(leaf)
+            elif _is_time(value, wire.time):
+                self.times.append(leaf)
+            if not is_listed:
+                self.fields[path] = value
+                if value or _is_set(leaf):
+                    set_paths.append(path)
+        self.structure = frozenset(set_paths)
         """The paths of the fields that have a value, outside lists. Messages of one type usually have the same
         structure."""
+        self.text_counts: dict[str, int] | None = None
+        """A cache for `chat_message_paths`."""
+        self.is_refusal: bool | None = None
+        """A cache for `Meaning`."""
         self.reading: tuple[int, object] | None = None
         """A cache for `Meaning`: the number of its inference, and what it then concluded about this message."""
 
@@ -214,6 +234,10 @@ def words_in(text: str) -> list[str]:
     return _SEPARATOR.split(text) if len(text) <= SPLIT_LETTERS_MAX else []
 
 
+def _depth(leaf: Leaf) -> int:
+    return len(leaf.path)
+
+
 def _is_set(leaf: Leaf) -> bool:
     """Whether a field is in use. An empty string is not, except under a number: an empty Protobuf message without a
     schema reads as one, and may be the member of a `oneof`."""
@@ -248,7 +272,10 @@ def _collect_leaves(value: object, path: Path, is_listed: bool, leaves: list[Lea
     elif isinstance(value, dict | MapEntries):
         for key, inner in value.items():
             name = key.decode("utf-8", "replace") if type(key) is bytes else str(key)
-            _collect_leaves(inner, (*path, name), is_listed, leaves)
+            if type(inner) in _PLAIN_TYPES and len(leaves) < LEAVES_MAX:
+                leaves.append(Leaf((*path, name), inner, is_listed))
+            else:
+                _collect_leaves(inner, (*path, name), is_listed, leaves)
     else:
         # A message that is one array has fields by position, as the C# and Rust libraries write them.
         for index, inner in enumerate(value[:LEAVES_MAX]):

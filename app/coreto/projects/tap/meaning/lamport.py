@@ -88,14 +88,14 @@ class LamportField:
         return None
 
     def is_above(self, earlier: Payload, later: Payload, later_stamp: Stamp) -> bool:
-        """Whether the Lamport timestamp of `earlier` is certainly greater than `later_stamp`, that of `later`.
+        """Whether the Lamport timestamp of `earlier` is certainly at least `later_stamp`, that of `later`.
 
         The answer is no if the two fields are nested to different depths: the deeper one may belong to a message that
         is only quoted, as in a history. The field `data`, in which the course's messages have their values, is not
         counted as a level.
         """
         earlier_stamp = self.read(earlier)
-        if earlier_stamp is None or earlier_stamp.value <= later_stamp.value:
+        if earlier_stamp is None or earlier_stamp.value < later_stamp.value:
             return False
         are_lists = type(earlier.value) is type(later.value) is list and self.reason != "corrected"
         # Lists of different lengths may have their clocks at different positions. So every number of the earlier list

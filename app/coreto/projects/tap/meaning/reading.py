@@ -45,7 +45,7 @@ from coreto.projects.tap.meaning.message_kinds import (
 )
 from coreto.projects.tap.meaning.replies import status_of
 from coreto.projects.tap.meaning.words import names_logical_clock, says
-from coreto.projects.tap.message import WireMessage
+from coreto.projects.tap.message import Host, WireMessage
 
 OF_A_KIND_MAX = 16
 OF_A_RARE_KIND_MAX = 150
@@ -73,6 +73,7 @@ class _Classification(NamedTuple):
     kind: str
     shape: Shape
     form: Form
+    act: Act
 
 
 class Meaning:
@@ -152,6 +153,14 @@ class Meaning:
         if roles != self._roles:
             self._roles = roles
             self.is_stale = True
+
+    def merge_hosts(self, part: Host, host: Host) -> None:
+        """Give the sampled messages of `part` to `host`."""
+        for exchange in self._sample.values():
+            for wire in filter(None, (exchange.wire, exchange.reply)):
+                wire.sender = host if wire.sender is part else wire.sender
+                wire.receiver = host if wire.receiver is part else wire.receiver
+        self.is_stale = True
 
     def infer(self, *, is_last: bool = False) -> None:
         """Bring the conclusions up to date. `is_last`: take everything into account, however little is new."""
@@ -315,6 +324,8 @@ class Meaning:
             return "reference"
         if sender == "client" or (sender == "unknown" and receiver == "broker" and wire.pattern == "request"):
             return "client"
+        if wire.receiver.is_socket and receiver == "unknown":  # a port that may be any server's
+            return "peer"
         return "peer" if receiver == "server" or (receiver == "broker" and wire.was_forwarded) else ""
 
     def is_on_election_topic(self, wire: WireMessage) -> bool:
@@ -322,16 +333,13 @@ class Meaning:
 
     def act(self, wire: WireMessage) -> Act:
         """Return what a message is for, or an empty string if that is not known."""
-        classification = self._classify(wire)
-        if classification.shape.lane == "post" and self._chat_name_in(wire.topic):
+        return self._classify(wire).act
+
+    def _act_of(self, wire: WireMessage, lane: Lane, kind: str, form: Form) -> Act:
+        if lane == "post" and self._chat_name_in(wire.topic):
             return "post"
-        if (
-            classification.form.reason != "corrected"
-            and classification.shape.lane in ("post", "topic")
-            and self._server_protocol.has_data(content_of(wire), classification.kind)
-        ):
-            return "copy"
-        return classification.form.act
+        may_be_copy = lane in ("post", "topic") and form.reason != "corrected"
+        return "copy" if may_be_copy and self._server_protocol.has_data(content_of(wire), kind) else form.act
 
     def _chat_name_in(self, topic: str) -> str:
         """Return the known channel or user that a topic stands for, or an empty string."""
@@ -357,14 +365,16 @@ class Meaning:
         message's content until the next inference."""
         if self.is_stale:
             self.infer()
-        wire = first_hop(wire.request or wire)
-        content = content_of(wire)
+        wire = wire.request or wire
+        if wire.origin is not None:
+            wire = first_hop(wire)
+        content = wire.payload.content or content_of(wire)
         if content.reading is None or content.reading[0] != self.inferences:
             lane = self.lane(wire)
             kind = self._kind_of(lane, wire)
             shape = self._shape_of(lane, kind, wire)
             form = self._form_on_topic(wire, kind, shape) if lane == "post" else self._forms.get(shape, _UNKNOWN)
-            classification = _Classification(kind, shape, form)
+            classification = _Classification(kind, shape, form, self._act_of(wire, lane, kind, form))
             if not lane:  # not kept, because the message may yet turn out to be a request
                 return classification
             content.reading = self.inferences, classification
@@ -423,9 +433,20 @@ class Meaning:
         """Return the server that a message of any kind names as the coordinator, or an empty string."""
         if (announcement := self.announcement(first_hop(wire))) is not None:
             return announcement.name
-        leaf = self._server_protocol.coordinator_field(content_of(wire))
-        host = self._server_protocol.names.get(str(leaf.value)) if leaf else None
+        host = self.named_coordinator(wire)
         return host.name if host else ""
+
+    def named_coordinator(self, wire: WireMessage) -> Host | None:
+        """Return the server in a message's field for the coordinator."""
+        leaf = self._server_protocol.coordinator_field(content_of(wire))
+        return self._server_protocol.names.get(str(leaf.value)) if leaf else None
+
+    def names_channel(self, wire: WireMessage) -> bool:
+        return not self._client_protocol.channels.isdisjoint(content_of(wire).texts)
+
+    def is_chat_name(self, topic: str) -> bool:
+        """Whether a topic stands for a known channel or user."""
+        return bool(self._chat_name_in(topic))
 
     def time(self, wire: WireMessage) -> float | None:
         """Return the time in a message, in Unix seconds, or None.
@@ -475,8 +496,11 @@ class Meaning:
 
     def is_refusal(self, reply: WireMessage) -> bool:
         """Whether the words of a reply say that its request failed. The effects of the request are not considered."""
-        status = status_of((leaf.key, leaf.value) for leaf in content_of(reply).leaves if not leaf.is_listed)
-        return status is not None and status.is_success is False
+        content = content_of(reply)
+        if content.is_refusal is None:
+            status = status_of((leaf.key, leaf.value) for leaf in content.leaves if not leaf.is_listed)
+            content.is_refusal = status is not None and status.is_success is False
+        return content.is_refusal
 
     def revises_clock(self, wire: WireMessage) -> bool:
         """Whether `clock` finds another number in a message than `LamportField`, on which the tap's findings rest."""

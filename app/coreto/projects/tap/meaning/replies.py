@@ -6,6 +6,7 @@ Shared by the tap, program checks and system checks. The vocabulary comes from `
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from functools import lru_cache
 from typing import NamedTuple
 
 from coreto.projects.tap.meaning.content import words_in
@@ -26,13 +27,18 @@ class Status(NamedTuple):
 def status_of(fields: Iterable[tuple[str, object]]) -> Status | None:
     """Return the status among the keys and values of a reply. A word that is known counts first, and a field for the
     status counts before one for an error, which many programs send in every reply."""
-    fields = list(fields)
+    fields = [(key, value) for key, value in fields if _may_hold_status(key)]
     statuses = []
     for read_status in (_from_status_field, _from_error_field, _from_kind_field):
         for key, value in fields:
             if status := read_status(key, value):
                 statuses.append(status)
     return min(statuses, key=lambda status: status.is_success is None, default=None)
+
+
+@lru_cache(maxsize=4096)
+def _may_hold_status(key: str) -> bool:
+    return not key or key.isdigit() or any(says(concept, key) for concept in ("succeeded", "status", "error", "kind"))
 
 
 def error_in_text(fields: Iterable[tuple[str, object]], echoed_words: Collection[str] = ()) -> str:

@@ -71,6 +71,7 @@ _TRAFFIC_WORDS = {
     "logical clock": r"lamport|l[oó]gic|clock|rel[oó]gio|^lc$|^rl$",
     "physical clock": r"offset|a[dj]+ust|di(ff|fer)|delta|drift|skew|desvio|corre|physic|f[ií]sic|wall|_ms$",
     "other number": r"rank|port|count$|(^|_)id$",
+    "port": r"port",
     "session": r"sess|token|user|client|auth",
     "coordinator": r"coord|leader|l[ií]der|eleito|elected|winner|master",
     "former": r"old|prev|known|anterior|antigo|dead|fail",
@@ -110,6 +111,7 @@ _FRAGMENTS = {
     # The hosts that it looks for.
     "reference host": r"ref|coord|regist|rank",
     "broker host": r"broker|balanc|serv",
+    "role's host": r"broker|proxy|pub.?sub|serv(er|idor)|^srv|^ref($|[\W\d_]|er)|coord|replica",
     "server host": r"serv|srv|node|replica",
     # What it prints: complaints, options of a menu with the words that rule them out, and questions.
     "complaint": r"\berr|fail|falh|recus|refus|reject|rejeit|inv[áa]lid|\bn[ãa]o |\bnot |can't|cannot|❌|✗",

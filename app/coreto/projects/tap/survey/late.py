@@ -95,6 +95,9 @@ class _LateSurvey:
                     self._forwarding_pairs.add(((address, port), sender))
         self._recent.append((body_hash, stream.flow.target_endpoint))
 
+    def on_gap(self, stream: Stream) -> None:
+        pass
+
     def on_refused(self, flow: Flow) -> None:
         pass
 

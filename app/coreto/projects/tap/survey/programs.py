@@ -2,7 +2,7 @@
 
 Each socket starts as its own program. Evidence is applied from strongest to weakest, and never merges two programs
 known to be distinct: they talk to each other, have different names, or both have a kind of socket that occurs only once
-per program. A socket with no evidence stays on its own.
+per program. A socket with no evidence stays loose. That two sockets open or close at the same moment is no evidence.
 
 A *vote* (see `sockets`) is a message suggesting that two sockets belong to one program, because one seems to continue
 the other's work. A *ballot* is any message that could have been a vote.
@@ -12,13 +12,15 @@ A *relay* is a broker or a proxy. `_SocketJoiner.programs` lists the steps.
 
 from __future__ import annotations
 
+import math
 import re
-from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field
-from itertools import combinations, filterfalse
+from itertools import filterfalse
 from typing import NamedTuple
 
+from coreto.projects.tap.conversations import BRIEF_SOCKETS
 from coreto.projects.tap.delivery import has_whole_name
 from coreto.projects.tap.hosts import is_own_name
 from coreto.projects.tap.layout import Program, SocketId, write_endpoint
@@ -26,20 +28,17 @@ from coreto.projects.tap.meaning.words import says
 from coreto.projects.tap.message import Host
 from coreto.projects.tap.survey.sockets import ObservedSocket
 
-START_SECONDS = 0.06
-END_SECONDS = 0.005
-"""The sockets of a program connect, and are closed, with no longer pause than this between them."""
 VOTES_SHARE = 0.6
 """A socket is joined to another only if at least this share of its ballots voted for that one."""
 VOTES_SURE = 3
-"""This many votes are stronger evidence than an equal name. Fewer votes are used only after names, ports and times."""
+"""Fewer votes than this may be chance."""
 CONFLICTS_SHARE = 0.15
 """Two sockets have different clocks if more than this share of their messages conflict (see `ObservedSocket`). A few
 conflicts prove nothing, because the threads of one program may send their Lamport timestamps out of order."""
 TOGETHER_MAX = 40
-"""More sockets than this at one moment are not those of one program."""
+"""Maximum sockets of one purpose that are compared with each other."""
 
-_PORT = re.compile(r"(?:.*:)?(\d{2,5})")
+MENTIONED_PORT = re.compile(r"(?:.*:)?(\d{2,5})")
 _SINGLE = ("REP", "SUB")
 """The types of which a program has at most one socket with the same `_Purpose` at a time."""
 
@@ -65,9 +64,8 @@ class _SocketGroup:
     """The names that its sockets send, by the socket's purpose and the field's key."""
     is_relay: bool = False
     """Whether it is a broker or a proxy, and so has no further sockets."""
-    is_whole: bool = False
-    """Whether its start was seen, with all the sockets that connected then. It counts as a program even with one
-    socket."""
+    is_pool: bool = False
+    """Whether it only collects brief sockets of unknown programs."""
 
     def has(self, *kinds: str) -> bool:
         return any(socket.kind in kinds for socket in self.sockets)
@@ -91,7 +89,6 @@ class _SocketJoiner:
         """The ROUTER sockets to which clients send their requests."""
         self._frontend_hosts: set[Host] = set()
         """The same sockets, as hosts."""
-        self._joined_by_one_vote: set[ObservedSocket] = set()
         self._sure_names: dict[ObservedSocket, dict[str, str]] = defaultdict(dict)
         """Each socket's names, by the field's key, if both the key and the values say that the field names the
         sender (see `_find_names`)."""
@@ -99,24 +96,15 @@ class _SocketJoiner:
     def programs(self) -> dict[SocketId, Program]:
         self._join_relays()
         names = self._find_names()
-        self._join_by_votes(VOTES_SURE)
+        self._join_by_votes()
         self._join_by_name(names)
         self._join_by_ports()
-        self._join_simultaneous(
-            [candidate for candidate in self._sockets if candidate.shows_start],
-            lambda candidate: candidate.began,
-            START_SECONDS,
-        )
-        self._join_simultaneous(
-            [candidate for candidate in self._sockets if candidate.closes],
-            lambda candidate: candidate.ended,
-            END_SECONDS,
-        )
         self._join_by_mention(names)
-        self._join_by_votes(1)
-        self._distribute_leftovers()
+        self._join_by_own_topic(names)
+        self._join_workers()
+        self._place_leftovers()
         self._place_listeners()
-        self._join_successors()
+        self._pool_brief_sockets()
         program_by_id: dict[SocketId, Program] = {}
         fragments = self._fragments()
         for group in self._distinct_groups():
@@ -188,7 +176,7 @@ class _SocketJoiner:
                             self._sure_names[socket][key] = value
         return names
 
-    def _join_by_votes(self, votes_min: int) -> None:
+    def _join_by_votes(self) -> None:
         """Join each socket with the one for which it has clearly voted, the surest pairs first."""
         pairs = []
         for socket in filterfalse(self._is_peer_port, self._sockets):
@@ -197,21 +185,15 @@ class _SocketJoiner:
             scores = {
                 other: votes / socket.ballots + 0.1 * (other.has_replied or other.owes_reply)
                 for other, votes in socket.votes.items()
-                if votes >= max(votes_min, VOTES_SHARE * socket.ballots)
+                if votes >= max(VOTES_SURE, VOTES_SHARE * socket.ballots)
                 and not self._is_peer_port(other)
                 and self._may_share_clock(socket, other)
             }
             best_sockets = [other for other, score in scores.items() if score == max(scores.values())]
             if len({self._groups[other] for other in best_sockets}) == 1:
                 pairs.append((socket.votes[best_sockets[0]], scores[best_sockets[0]], socket, best_sockets[0]))
-        for votes, _score, socket, other in sorted(pairs, key=lambda pair: pair[:2], reverse=True):
-            # The clocks of servers stay close to each other, so one vote often goes to the wrong server. That misplaces
-            # one request. But a port that went with it would show that server answering all of another's requests.
-            if votes > 1:
-                self._join(socket, other)
-            elif not (self._is_ownerless_port(socket) or self._is_ownerless_port(other)):
-                self._joined_by_one_vote.update(filter(self._is_unjoined, (socket, other)))
-                self._join(socket, other)
+        for _votes, _score, socket, other in sorted(pairs, key=lambda pair: pair[:2], reverse=True):
+            self._join(socket, other)
 
     def _join_by_name(self, names: dict[ObservedSocket, list[str]]) -> None:
         """Join the sockets that send the same name. Each is tried against one socket of each group with that name."""
@@ -237,7 +219,7 @@ class _SocketJoiner:
             if socket.listens:
                 continue
             for value in socket.field_values.values():
-                match = _PORT.fullmatch(value or "")
+                match = MENTIONED_PORT.fullmatch(value or "")
                 if match and (listener := listeners.get((socket.id.machine, int(match[1])))):
                     mentions[listener][self._groups[socket]] = socket
         for listener, sockets_by_group in mentions.items():
@@ -246,29 +228,8 @@ class _SocketJoiner:
             if len(candidates) == 1:
                 self._join(listener, candidates[0])
 
-    def _join_simultaneous(
-        self, sockets: list[ObservedSocket], time_of: Callable[[ObservedSocket], float], pause: float
-    ) -> None:
-        """Join sockets that connect, or close, with no more than `pause` between them, if they can be one program."""
-        for burst in _bursts(sockets, time_of, pause):
-            groups = list(dict.fromkeys(self._groups[socket] for socket in burst))
-            # Two sockets with the same purpose suggest two programs that acted together, unless there is just one REP.
-            has_twins = len({self._purpose(socket) for socket in burst}) < len(burst)
-            is_one_program = sum(socket.kind == "REP" for socket in burst) == 1 or not has_twins
-            if (
-                is_one_program
-                and len(burst) <= TOGETHER_MAX
-                and all(self._may_merge(*pair) for pair in combinations(groups, 2))
-            ):
-                for socket in burst[1:]:
-                    self._join(burst[0], socket)
-                # These types may be opened for a single message, long after their program started. So they show no
-                # start.
-                if pause == START_SECONDS and burst[0].kind not in ("REQ", "DEALER", "PUB"):
-                    self._groups[burst[0]].is_whole = True
-
     def _join_by_mention(self, names: dict[ObservedSocket, list[str]]) -> None:
-        """Place a socket whose messages always have the name of one program, in whatever field."""
+        """Place a nameless socket whose messages always have the name of one program, in whatever field."""
         socket_by_name = {
             word: socket
             for socket, socket_names in names.items()
@@ -276,34 +237,52 @@ class _SocketJoiner:
             if not self._is_broker_client(socket)
         }
         for socket in self._sockets:
-            if self._is_unjoined(socket) and socket.sent:
-                named_groups = {
-                    self._groups[other]: other
-                    for word in socket.field_values.values()
-                    if (other := socket_by_name.get(word or ""))
-                }
-                candidates = [
-                    named_socket
-                    for group, named_socket in named_groups.items()
-                    if self._may_merge(self._groups[socket], group)
-                ]
-                if len(candidates) == 1 and self._may_share_clock(socket, candidates[0]):
-                    self._join(socket, candidates[0])
+            group = self._groups[socket]
+            if group.names or not socket.sent:
+                continue
+            words = (word for key, word in socket.field_values.items() if not says("coordinator", key))
+            named_sockets = {self._groups[other]: other for word in words if (other := socket_by_name.get(word or ""))}
+            candidates = [other for other_group, other in named_sockets.items() if self._may_merge(group, other_group)]
+            if len(candidates) == 1 and self._may_share_clock(socket, candidates[0]):
+                self._join(socket, candidates[0])
 
-    def _distribute_leftovers(self) -> None:
-        """Hand out the unjoined sockets of one purpose, such as three PUB sockets for three servers without one.
+    def _join_by_own_topic(self, names: dict[ObservedSocket, list[str]]) -> None:
+        """Place a SUB socket that subscribes to the name of just one client, as a client does for its direct
+        messages."""
+        clients = {name: socket for socket in names if self._is_broker_client(socket) for name in names[socket]}
+        for socket in self._sockets:
+            if socket.kind == "SUB" and self._is_unjoined(socket):
+                own_topics = socket.topics & clients.keys()
+                if len(own_topics) == 1:
+                    self._join(socket, clients[own_topics.pop()])
 
-        This is done only if the numbers match and the sockets behaved alike, so that it makes no difference which
-        program gets which.
+    def _join_workers(self) -> None:
+        """Join a named server that opens a socket for each request with the socket on which it answers the broker.
+
+        Each brief socket has only one vote, so the votes of all with the same name are added up. The last such server
+        gets the last such socket.
         """
+        for group in self._distinct_groups():
+            if not self._is_registered(group) or _is_worker(group):
+                continue
+            votes: Counter[_SocketGroup] = Counter()
+            for socket in group.sockets:
+                votes.update({self._groups[other] for other in socket.votes if _is_worker(self._groups[other])})
+            for worker, count in votes.most_common(1):
+                is_clear = count >= max(VOTES_SURE, VOTES_SHARE * votes.total())
+                if is_clear and not self._is_registered(worker):
+                    self._join(group.sockets[0], worker.sockets[0])
+        groups = self._distinct_groups()
+        servers = [group for group in groups if self._is_registered(group) and not _is_worker(group)]
+        workers = [group for group in groups if _is_worker(group) and not self._is_registered(group)]
+        if len(servers) == len(workers) == 1:
+            self._join(servers[0].sockets[0], workers[0].sockets[0])
+
+    def _place_leftovers(self) -> None:
+        """Give the only unjoined socket of a purpose to the only program that lacks such a socket."""
         for purpose, same_purpose in self._by_purpose.items():
-            leftovers = [
-                candidate
-                for candidate in same_purpose
-                if self._is_unjoined(candidate)
-                and (candidate.kind in ("PUB", "SUB") or candidate.peer in self._references)
-            ]
-            if not leftovers or len({(candidate.sent, *sorted(candidate.topics)) for candidate in leftovers}) > 1:
+            leftovers = list(filter(self._is_unjoined, same_purpose))
+            if len(leftovers) != 1 or purpose.socket_type not in ("PUB", "SUB"):
                 continue
             owners = {self._groups[candidate] for candidate in set(same_purpose).difference(leftovers)}
             if owners:
@@ -314,9 +293,8 @@ class _SocketJoiner:
             lacking_groups = [
                 group for group in self._distinct_groups() if group not in owners and has_right_role(group)
             ]
-            if len(leftovers) == len(lacking_groups):
-                for socket, group in zip(leftovers, lacking_groups, strict=True):
-                    self._join(socket, group.sockets[0])
+            if len(lacking_groups) == 1:
+                self._join(leftovers[0], lacking_groups[0].sockets[0])
 
     def _place_listeners(self) -> None:
         """Join a listening socket with the only server that may own it. One that has connected to it does not."""
@@ -327,27 +305,22 @@ class _SocketJoiner:
                 and self._is_unjoined(socket)
                 and any(self._groups.get(peer) in servers for peer in socket.in_other_programs)
             ):
-                candidates = [group for group in servers if self._may_own(group, socket)]
+                candidates = [group for group in servers if self._may_merge(self._groups[socket], group)]
                 if len(candidates) == 1 and self._may_share_clock(socket, candidates[0].sockets[0]):
                     self._join(socket, candidates[0].sockets[0])
 
-    def _may_own(self, server: _SocketGroup, listener: ObservedSocket) -> bool:
-        """Whether a port may be a server's. One request to it does not rule that out if a single vote has made that
-        request the server's."""
-        requesters = listener.in_other_programs.intersection(server.sockets)
-        is_doubtful = len(requesters) == 1 and requesters <= self._joined_by_one_vote
-        return is_doubtful or self._may_merge(self._groups[listener], server)
-
-    def _join_successors(self) -> None:
-        """Join sockets with one purpose that follow each other in time. A program that opens one for each request would
-        otherwise fill the list of hosts."""
-        for same_purpose in self._by_purpose.values():
-            previous: ObservedSocket | None = None
-            for socket in same_purpose:
-                if self._is_unjoined(socket) and socket.kind in ("REQ", "DEALER", "PUSH", "PUB"):
-                    if previous is not None and previous.ended <= socket.began + END_SECONDS:
-                        self._join(previous, socket)
-                    previous = socket
+    def _pool_brief_sockets(self) -> None:
+        """Collect the nameless sockets of one purpose that were opened for one message each. They would otherwise fill
+        the list of hosts."""
+        for purpose, same_purpose in self._by_purpose.items():
+            brief_sockets = [
+                socket
+                for socket in filter(self._is_unjoined, same_purpose)
+                if socket.sent <= 1 and socket.ended < math.inf and not self._groups[socket].names
+            ]
+            if purpose.socket_type in BRIEF_SOCKETS and len(brief_sockets) > 1:
+                pool = _SocketGroup(brief_sockets, set(), is_pool=True)
+                self._groups.update(dict.fromkeys(brief_sockets, pool))
 
     # What may be joined.
 
@@ -377,11 +350,11 @@ class _SocketJoiner:
         return socket.listens and any(self._socket_by_host.get(host) is socket for host in self._references)
 
     def _is_unjoined(self, socket: ObservedSocket) -> bool:
-        group = self._groups[socket]
-        return len(group.sockets) == 1 and not group.is_whole
+        return len(self._groups[socket].sockets) == 1
 
-    def _is_ownerless_port(self, socket: ObservedSocket) -> bool:
-        return socket.listens and self._is_unjoined(socket)
+    def _is_registered(self, group: _SocketGroup) -> bool:
+        """Whether it gives a name to the reference."""
+        return any(purpose.target in self._references for purpose, _key in group.names)
 
     def _is_server(self, group: _SocketGroup) -> bool:
         asks_reference = any(socket.peer in self._references for socket in group.sockets)
@@ -465,7 +438,6 @@ class _SocketJoiner:
             large.sockets += small.sockets
             large.in_other_programs |= small.in_other_programs
             large.names |= small.names
-            large.is_whole |= small.is_whole
             self._groups.update(dict.fromkeys(small.sockets, large))
         return True
 
@@ -477,38 +449,40 @@ class _SocketJoiner:
     def _fragments(self) -> set[_SocketGroup]:
         """Return the groups that may be further sockets of the servers that give their names to the reference.
 
-        They give no name there themselves. Either they only publish and ask servers or the reference, or they answer
-        the broker while a named server has no socket for that.
+        They give no name there themselves. Either they only publish, subscribe, and talk to servers or the reference,
+        or they answer the broker, as a server does on a new connection after the broker has restarted.
         """
         groups = self._distinct_groups()
-        named = {group for group in groups if any(purpose.target in self._references for purpose, _key in group.names)}
+        named = set(filter(self._is_registered, groups))
         if not named:
             return set()
         ports = self._references | {host for host, socket in self._socket_by_host.items() if self._is_peer_port(socket)}
+        ports -= self._frontend_hosts
         senders = {
             group
             for group in groups
-            if all(socket.peer in ports or (socket.kind == "PUB" and not socket.listens) for socket in group.sockets)
+            if all(self._is_auxiliary(socket, ports) for socket in group.sockets) and not group.is_relay
         }
-        workers = {
-            group for group in groups if any(socket.kind == "REP" and not socket.listens for socket in group.sockets)
-        }
-        has_server_without_worker = bool(named - workers)
-        fragments = senders | workers if has_server_without_worker else senders
-        return fragments - named
+        workers = set(filter(_is_worker, groups))
+        return (senders | workers) - named
+
+    def _is_auxiliary(self, socket: ObservedSocket, server_ports: set[Host]) -> bool:
+        """Whether a server may have such a socket beside the one on which it answers clients."""
+        if socket.listens:
+            return self._is_peer_port(socket) and not self._is_reference(socket)
+        return socket.peer in server_ports or socket.kind in ("PUB", "SUB")
 
     def _program(self, group: _SocketGroup, *, is_fragment: bool) -> Program:
-        """Describe a group. Sockets of only one purpose, without a name or a start, may be just a part of a program."""
+        """Describe a group. Sockets of only one purpose, without a name, may be just a part of a program."""
         sockets = sorted(group.sockets, key=lambda socket: (not socket.listens, socket.began))
         first = sockets[0]
-        is_partial = len(set(map(self._purpose, sockets))) == 1 and not (group.is_whole or group.names)
+        is_partial = len(set(map(self._purpose, sockets))) == 1 and not group.names
         is_socket = is_partial and not first.listens and first.kind != "REP" and not self._is_broker_client(first)
         addresses = tuple(write_endpoint(member.address, member.id.port) for member in sockets[:TOGETHER_MAX])
         name = min(
             (word for (_purpose, key), word in group.names.items() if is_own_name(key) or key.isdigit()), default=""
         )
-        began = min((member.began for member in sockets if member.shows_start), default=0.0)
-        return Program(f"{first.kind}:{first.id.port}", addresses, name, began, is_socket or is_fragment)
+        return Program(f"{first.kind}:{first.id.port}", addresses, name, is_socket or is_fragment or group.is_pool)
 
 
 def _grouped(
@@ -520,18 +494,8 @@ def _grouped(
     return groups
 
 
-def _bursts(
-    sockets: list[ObservedSocket], time_of: Callable[[ObservedSocket], float], pause: float
-) -> Iterator[list[ObservedSocket]]:
-    """Yield the sockets in order of time, split wherever more than `pause` seconds lie between two."""
-    burst: list[ObservedSocket] = []
-    for socket in sorted(sockets, key=time_of):
-        if burst and time_of(socket) - time_of(burst[-1]) > pause:
-            yield burst
-            burst = []
-        burst.append(socket)
-    if burst:
-        yield burst
+def _is_worker(group: _SocketGroup) -> bool:
+    return any(socket.kind == "REP" and not socket.listens for socket in group.sockets)
 
 
 def _asks_reference(socket: ObservedSocket) -> bool:

@@ -11,21 +11,17 @@ An address is shared in three cases:
 
 from __future__ import annotations
 
-import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable
 
-from coreto.projects.tap.conversations import Direction
+from coreto.projects.tap.conversations import BRIEF_SOCKETS, Direction
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.formats.protobuf import Protobuf
 from coreto.projects.tap.hosts import HOSTS_MAX, LINKS_MAX, LOOPBACK
-from coreto.projects.tap.layout import Layout, Program, SocketId
+from coreto.projects.tap.layout import Layout
 from coreto.projects.tap.survey.programs import join_sockets
 from coreto.projects.tap.survey.sockets import SocketSurvey
 from coreto.projects.tap.wire.network import Flow, write_address
-
-CLOSED_SOCKETS_MAX = 300
-"""How many closed sockets the survey of a stream remembers."""
 
 
 class SharedAddresses:
@@ -38,9 +34,6 @@ class SharedAddresses:
         self._open_counts: Counter[tuple[bytes, bytes, int]] = Counter()
         """The number of open connections, by source address, target address and target port."""
         self._with_parallel_connections: set[str] = set()
-        self._sockets: SocketSurvey | None = None
-        """The survey, if one was needed."""
-        self._election_topic = ""
 
     def on_connection(self, direction: Direction) -> None:
         client_direction = direction.reverse if direction.listens else direction
@@ -63,25 +56,26 @@ class SharedAddresses:
         if (source in self._targets or len(self._targets) < HOSTS_MAX) and len(self._targets[source]) < LINKS_MAX:
             self._targets[source].add((write_address(flow.target), flow.target_port, socket))
 
+    def candidates(self, known_addresses: Collection[str]) -> dict[str, str]:
+        """Return each address that programs may share, with the address that identifies its machine. The programs at
+        `known_addresses` need no survey."""
+        machines = {address: address for address in self._with_parallel_connections} | self._surely_shared()
+        return {address: machine for address, machine in machines.items() if address not in known_addresses}
+
     def survey(
         self,
         pieces: Iterable[tuple[bytes, int]],
         layout: Layout,
         protobuf: Protobuf,
         corrections: Corrections,
-        names: Mapping[str, str],
+        known_addresses: Collection[str],
     ) -> bool:
         """If an address may be shared, read the whole capture. Return whether programs were added to the layout."""
-        # An address that the user has named is taken for one program.
-        named_addresses = {*names, *corrections.names} - set(LOOPBACK)
-        surely_shared = {
-            address: machine for address, machine in self._surely_shared().items() if address not in named_addresses
-        }
-        machines = {address: address for address in self._with_parallel_connections - named_addresses} | surely_shared
+        machines = self.candidates(known_addresses)
         if not machines:
             return False
-        self._election_topic = corrections.election_topic
-        sockets = self._sockets = SocketSurvey(layout, machines, protobuf, corrections)
+        surely_shared = {address: machine for address, machine in self._surely_shared().items() if address in machines}
+        sockets = SocketSurvey(layout, machines, protobuf, corrections)
         sockets.read(pieces)
         programs = join_sockets(sockets.by_host, corrections.election_topic)
         machine_and_names = {
@@ -95,46 +89,12 @@ class SharedAddresses:
         layout.programs = {
             socket_id: program for socket_id, program in programs.items() if socket_id.machine in layout.machines
         }
+        lasting_ids = defaultdict(set)
+        for socket in sockets.by_host.values():
+            if socket.id in layout.programs and (socket.kind not in BRIEF_SOCKETS or socket.sent > 1):
+                lasting_ids[programs[socket.id]].add(socket.id)
+        layout.lasting_groups = {(program.name, frozenset(ids)) for program, ids in lasting_ids.items()}
         return bool(layout.machines)
-
-    # A stream goes on after its survey (see `live`).
-
-    def feed(self, data: bytes) -> None:
-        if self._sockets is not None:
-            self._sockets.feed(data, 0)
-
-    def kind_of(self, socket_id: SocketId) -> str:
-        assert self._sockets is not None
-        return self._sockets.kind_of(socket_id)
-
-    def place_new_sockets(self, layout: Layout, bytes_read: int, piece_size: int) -> None:
-        """Complete the layout of a tap that has read `bytes_read` bytes of the stream, for its next piece. Each new
-        socket goes to the program that has most of the sockets of its group; the known ones stay where they are."""
-        if self._sockets is None:
-            return
-        sockets = self._sockets.by_host.values()
-        closed_sockets = [socket for socket in sockets if socket.seen_at_byte < bytes_read and socket.ended < math.inf]
-        closed_sockets.sort(key=lambda socket: socket.ended)
-        if forgotten := set(closed_sockets[:-CLOSED_SOCKETS_MAX]):
-            self._sockets.forget(forgotten)
-            for socket in forgotten:
-                layout.programs.pop(socket.id, None)
-        due_ids = [socket.id for socket in sockets if socket.seen_at_byte < bytes_read + piece_size]
-        new_ids = [
-            socket_id
-            for socket_id in due_ids
-            if socket_id.machine in layout.machines and socket_id not in layout.programs
-        ]
-        if not new_ids:
-            return
-        groups = join_sockets(self._sockets.by_host, self._election_topic)
-        known_programs: dict[Program, Counter[Program]] = defaultdict(Counter)
-        for socket_id, group in groups.items():
-            if socket_id in layout.programs:
-                known_programs[group][layout.programs[socket_id]] += 1
-        for socket_id in new_ids:
-            candidates = known_programs[groups[socket_id]]
-            layout.programs[socket_id] = max(candidates, key=candidates.__getitem__, default=groups[socket_id])
 
     def _surely_shared(self) -> dict[str, str]:
         """Return each address that programs certainly share, with the address that identifies its machine."""

@@ -2,8 +2,8 @@
 
 A program's sockets share its Lamport clock. Suppose a REP socket receives 40, and a PUB socket that last sent 12 then
 sends 41. The PUB socket's own history cannot explain 41, but the REP socket's can, so the PUB socket *votes* for the
-REP socket. A message without a Lamport timestamp votes for the socket currently serving a request, and a subscription
-votes for the socket that just mentioned its topic.
+REP socket. A message without a Lamport timestamp votes for the socket currently serving a request. One vote may be
+chance, so only repeated votes count.
 
 Two sockets that exchange requests, even through a broker, belong to different programs.
 """
@@ -35,10 +35,6 @@ CLOCK_STEP = 2
 """The most that a clock rises between two events: by one on receiving, as in textbooks, and by one on sending."""
 WORK_SECONDS = 0.05
 """A socket counts as still working on a request for this long after its last message."""
-TOPIC_SECONDS = 1.0
-"""A subscription votes for a socket whose last message had the topic, if that message is no older than this."""
-RETRY_SECONDS = 0.5
-"""A connection that follows a refusal this soon is a retry, and does not show when its program started."""
 
 
 @dataclass(eq=False, repr=False, slots=True)
@@ -51,14 +47,10 @@ class ObservedSocket:
     """Its ZeroMQ type, such as `REQ`."""
     peer: Host | None = None
     """What it connects to; None if it listens."""
-    seen_at_byte: int = 0
-    """Where the piece of the capture begins in which it first appeared."""
     began: float = 0.0
-    shows_start: bool = False
-    """Whether `began` tells when its program started."""
+    is_late: bool = False
+    """Whether its connection is older than the capture."""
     ended: float = float("inf")
-    closes: bool = False
-    """Whether it was the end that closed the connection."""
     sent: int = 0
     """Its own messages, without those that it passes on."""
     field_values: dict[str, str | None] = field(default_factory=dict)
@@ -79,7 +71,6 @@ class ObservedSocket:
     stamp_known: int = -1
     """That value, or a higher one that it has received since."""
     last_time: float = 0.0
-    last_body: bytes = b""
     owes_reply: bool = False
     """Whether it has received a request since its last reply."""
     has_replied: bool = False
@@ -109,35 +100,15 @@ class SocketSurvey:
         """The sockets that were used last, the most recent at the end."""
         self._arrived: deque[tuple[ObservedSocket, bytes]] = deque(maxlen=8)
         """The latest bodies that listening sockets have received."""
-        self._refused_at: dict[int, float] = {}
         self._conversations = Conversations(self, protobuf, corrections.format, self, lambda: self._connections.now)
         self._connections: Connections = Connections(self._conversations, layout.late.get)
         self._read_segments = segment_reader(self._connections.on_segment)
-        self._bytes_read = 0
 
     def read(self, pieces: Iterable[tuple[bytes, int]]) -> None:
         for data, file_number in pieces:
-            self.feed(data, file_number)
+            self._read_segments(data, file_number)
         self._conversations.finish()
         self._process_held_messages()
-
-    def feed(self, data: bytes, file_number: int) -> None:
-        self._read_segments(data, file_number)
-        self._bytes_read += len(data)
-
-    def kind_of(self, socket_id: SocketId) -> str:
-        return self.by_host[self._hosts[socket_id]].kind
-
-    def forget(self, sockets: set[ObservedSocket]) -> None:
-        """Remove closed sockets, and all evidence about them."""
-        for socket in sockets:
-            del self.by_host[self._hosts.pop(socket.id)]
-            self._active.pop(socket, None)
-        for socket in self.by_host.values():
-            socket.in_other_programs -= sockets
-            for counts in (socket.votes, socket.conflicts):
-                for forgotten in sockets.intersection(counts):
-                    del counts[forgotten]
 
     # What the conversations ask and report.
 
@@ -150,9 +121,7 @@ class SocketSurvey:
         if (host := self._hosts.get(socket_id)) is None:
             host = self._hosts[socket_id] = Host(address, address, is_socket=bool(machine))
             if machine:
-                self.by_host[host] = ObservedSocket(
-                    socket_id, address, seen_at_byte=self._bytes_read, began=self._connections.now
-                )
+                self.by_host[host] = ObservedSocket(socket_id, address, began=self._connections.now)
         return host
 
     def link(self, host: Host, link: Link) -> None:
@@ -165,19 +134,19 @@ class SocketSurvey:
         if socket := self.by_host.get(client_direction.sender):
             socket.peer = client_direction.receiver
             socket.began = client_direction.stream.began
-            is_retry = socket.began - self._refused_at.get(direction.port, 0.0) < RETRY_SECONDS
-            socket.shows_start = not (is_retry or client_direction.stream.is_late)
+            socket.is_late = client_direction.stream.is_late
             self._mark_as_different_programs(socket, self.by_host.get(client_direction.receiver))
 
     def on_closed(self, direction: Direction) -> None:
         for either_direction in (direction, direction.reverse):
             if not either_direction.listens and (socket := self.by_host.get(either_direction.sender)):
                 socket.ended = self._connections.now
-                socket.closes = either_direction.stream.closes
 
     def on_refused(self, flow: Flow) -> None:
-        if write_address(flow.target) in self._machines:
-            self._refused_at[flow.target_port] = self._connections.now
+        pass
+
+    def on_gap(self) -> None:
+        pass
 
     def on_broken_off(self, client_stream: Stream) -> None:
         address = write_address(client_stream.flow.target)
@@ -228,7 +197,7 @@ class SocketSurvey:
             if message.pattern != "publication":
                 self._mark_as_different_programs(receiver, self.by_host.get(message.author))
             # Its subscriptions may be older than the capture, so the topics that it receives stand in for them.
-            elif len(receiver.topics) < TOPICS_MAX and not receiver.shows_start:
+            elif len(receiver.topics) < TOPICS_MAX and receiver.is_late:
                 receiver.topics.add(message.topic)
 
     def _on_sent(self, message: WireMessage, sender: ObservedSocket, stamp: int) -> None:
@@ -298,25 +267,13 @@ class SocketSurvey:
     def _on_subscription(self, message: WireMessage, sender: ObservedSocket) -> None:
         if len(sender.topics) < TOPICS_MAX and message.kind == "subscribe":
             sender.topics.add(message.topic)
-            topic = message.frames[0][1:]
-            if not topic:
-                return
-            for other in reversed(self._active):
-                is_requester = other.kind in ("REQ", "DEALER") and not other.listens
-                if is_requester and message.time - other.last_time <= TOPIC_SECONDS and topic in other.last_body:
-                    sender.ballots += 1
-                    sender.votes[other] += 1
-                    break
 
     def _mark_active(self, socket: ObservedSocket, message: WireMessage) -> None:
         socket.last_time = message.time
-        socket.last_body = message.body
         self._active.pop(socket, None)
         self._active[socket] = None
         if len(self._active) > ACTIVE_MAX:
-            oldest = next(iter(self._active))
-            oldest.last_body = b""
-            del self._active[oldest]
+            del self._active[next(iter(self._active))]
 
     def _mark_as_different_programs(self, socket: ObservedSocket, other: ObservedSocket | None) -> None:
         if other is not None and other is not socket:

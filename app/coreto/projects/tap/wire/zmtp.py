@@ -151,9 +151,13 @@ class ZmtpReader:
 
     def stop(self, error: str) -> None:
         self.error = error
+        self.forget_unfinished()
+
+    def forget_unfinished(self) -> None:
+        """Drop the message that has begun."""
         self._buffer = bytearray()
         self._frames = []
-        self._frames_bytes = 0
+        self._frames_bytes = self._size = self._bytes_needed = self._bytes_to_skip = 0
 
     def feed(self, data: bytes) -> bool:
         """Read the next bytes; return whether some wait in memory now."""

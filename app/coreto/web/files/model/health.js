@@ -69,8 +69,8 @@ export function partitionOf(state) {
   });
 }
 
-/** The tap names a socket that it could not match to a program after its type and port, as in `REQ:45352`. */
-const LOOSE_SOCKET = /^[A-Z]+:\d+$/;
+/** The roles, without the tap's box for sockets of unknown programs. @param {State} state */
+export const programsOf = (state) => Object.values(state.roles).filter(({ isSocket }) => !isSocket);
 
 /**
  * The health pill: how many servers reach each other, or how many programs of a tapped system run. `all` is 0 if
@@ -79,7 +79,7 @@ const LOOSE_SOCKET = /^[A-Z]+:\d+$/;
  * @returns {{ level: Summary["condition"] | "starting" | "over" | "violated", count: number, all: number }}
  */
 export function health(state) {
-  const roles = Object.values(state.roles).filter(({ name }) => !LOOSE_SOCKET.test(name));
+  const roles = programsOf(state);
   const running = roles.filter(({ life }) => life === "up").length;
   const isWhole = running === roles.length && !Object.keys(state.faults).length;
   if (!state.source.hasParts) return { level: isWhole ? "healthy" : "degraded", count: running, all: roles.length };

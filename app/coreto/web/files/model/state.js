@@ -66,6 +66,7 @@ export const newRole = (name) => ({
   membership: "",
   hasLostDisk: false,
   isGuess: false,
+  isSocket: false,
 });
 
 /** @param {State} state @param {string} name @param {Partial<Role>} changes @returns {State} */
@@ -105,7 +106,8 @@ const HANDLERS = {
   timer_set: timerSet,
   explained: (state, { title, text = "", lines = [], verdict = "" }) => ({ ...state, explained: { title, text, lines, verdict } }),
   violated: (state, event, { words }) => (words ? { ...state, broken: [...state.broken, { event, words, cure: "" }].slice(-BROKEN_MAX) } : state),
-  host_seen: (state, { name, role, corrected }) => change({ ...state, source: TAP }, name, { kind: role, isGuess: !corrected }),
+  host_seen: hostSeen,
+  capture_changed: (state) => ({ ...state, source: TAP }),
   coordinator_named: (state, event) => ({ ...spoke(state, event), coordinator: event.coordinator }),
 };
 
@@ -137,6 +139,15 @@ function partTaken(state, event) {
   if (part === "coordinator") return epoch >= state.epoch ? { ...next, coordinator: name, epoch } : next;
   const counted = part === "follower" ? next : voted(next, name, epoch, "promised", backers);
   return state.coordinator === name ? { ...counted, coordinator: "" } : counted;
+}
+
+/** A program that gets another name takes its lines along. @param {State} state @param {JournalEvent} event @returns {State} */
+function hostSeen(state, { name, role, corrected, former, is_socket: isSocket = false }) {
+  const next = change({ ...state, source: TAP }, name, { kind: role, isGuess: !corrected, isSocket });
+  if (!former) return next;
+  const renamed = (/** @type {string} */ other) => (other === former ? name : other);
+  const talked = [...new Set(state.talked.map((pair) => pair.split("\n").map(renamed).sort().join("\n")))];
+  return { ...without(next, former), talked, coordinator: renamed(state.coordinator) };
 }
 
 /** A server that was removed from a lab is not down: it is not drawn at all. @param {State} state @param {string} name @returns {State} */

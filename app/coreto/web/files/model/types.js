@@ -79,6 +79,7 @@
  * @property {"" | "voter" | "learner" | "external"} membership according to the checks
  * @property {boolean} hasLostDisk whether it is a voter whose new disk does not vote yet
  * @property {boolean} isGuess whether the tap has inferred `kind`
+ * @property {boolean} isSocket whether it is the tap's box for the sockets of unknown programs
  */
 
 /**

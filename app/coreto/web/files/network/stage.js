@@ -12,7 +12,7 @@ import { panels } from "../frame/registry.js";
 import { Host, lookOf, partLook, partOf, wearsRoof } from "../frame/roles.js";
 import { summarySentence } from "../frame/status.js";
 import { cutName, faultsInForce, isCutOneWay, servers } from "../model/cluster.js";
-import { partitionOf } from "../model/health.js";
+import { partitionOf, programsOf } from "../model/health.js";
 import { hasSeveralMachines } from "../model/machines.js";
 import { CLIENTS, cornersOf, labelBox, linesOf, planOf, sidesOf } from "../model/stage.js";
 import { namedCoordinators } from "../tap/shown.js";
@@ -142,7 +142,7 @@ function Floor() {
   </div>`;
 }
 
-export const networkHeadline = () => (page.state.source.hasParts ? summarySentence() : networkTexts().tap.headline(Object.keys(page.state.roles).length));
+export const networkHeadline = () => (page.state.source.hasParts ? summarySentence() : networkTexts().tap.headline(programsOf(page.state).length));
 
 export function Stage() {
   const words = networkTexts();

@@ -5,7 +5,8 @@ import { page } from "../frame/app.js";
 import { servers } from "../model/cluster.js";
 import { listOf, timeOfDay } from "../texts/catalogue.js";
 import { tapTabTexts } from "../texts/tap-tabs.js";
-import { duration, moment, open, receiversOf, shownMessage, tap } from "./shown.js";
+import { duration, moment, namedCoordinators, open, receiversOf, shownMessage, tap } from "./shown.js";
+import { tableCell } from "./table.js";
 
 /** @typedef {import("./store.js").Decoded} Decoded */
 
@@ -27,16 +28,6 @@ function timeIn({ reading: { time, refused } }) {
   return time === undefined ? "?" : timeOfDay(time, !Number.isInteger(time));
 }
 
-/** The time in the answer minus the timestamp of the request. @param {Decoded} request */
-function difference(request) {
-  const requestTime = request.reading.time;
-  const replyTime = answerTo(request)?.reading.time;
-  if (requestTime === undefined || replyTime === undefined) return "?";
-  const isRounded = Number.isInteger(requestTime) || Number.isInteger(replyTime);
-  if (isRounded && Math.abs(replyTime - requestTime) < 1) return tapTabTexts().clocks.underOneSecond;
-  return (replyTime > requestTime ? "+" : "") + duration(replyTime - requestTime);
-}
-
 /** @param {{ request: Decoded }} props */
 function Exchange({ request }) {
   const { clocks: texts, noAnswer } = tapTabTexts();
@@ -55,21 +46,23 @@ function Exchange({ request }) {
     <div>${arrow(request, "right", request.pattern === "request" ? texts.timestamp : texts.carried)}
       ${answer ? arrow(answer, "left", texts.told) : request.pattern === "request" && html`<p class="warn strong">${noAnswer}</p>`}</div>
     <b>${listOf(receiversOf(request))}</b>
-    ${answer && html`<p>${texts.roundTrip}: <b>${duration(answer.time - request.time)}</b> · ${texts.difference}: <b>${difference(request)}</b></p>`}
+    ${answer && html`<p>${texts.roundTrip}: <b>${duration(answer.time - request.time)}</b></p>`}
   </div>`;
 }
 
 /** @param {{ all: Decoded[] }} props */
 function Askers({ all }) {
   const names = new Set([...servers(page.state).map(({ name }) => name), ...all.map(({ source }) => source)]);
+  const coordinators = namedCoordinators();
   return html`<table class="tap-askers">
     <thead><tr>${tapTabTexts().clocks.columns.map((title) => html`<th>${title}</th>`)}</tr></thead>
     <tbody>${[...names].map((name) => {
       const ownRequests = all.filter(({ source }) => source === name);
       const lastRequest = ownRequests.at(-1);
-      return html`<tr><th scope="row">${name}${name === page.state.coordinator && html` <span class="guess">${tapTabTexts().coordinator}</span>`}</th>
+      return html`<tr><th scope="row">${name}${coordinators.includes(name) && html` <span class="guess">${tapTabTexts().coordinator}</span>`}</th>
         <td>${ownRequests.length}</td><td>${lastRequest && lastRequest.pattern !== "request" ? "–" : ownRequests.filter(answerTo).length}</td>
-        <td>${lastRequest ? `${listOf(receiversOf(lastRequest))} · ${timeOfDay(lastRequest.time)}` : "–"}</td></tr>`;
+        <td>${lastRequest ? `${listOf(receiversOf(lastRequest))} · ${timeOfDay(lastRequest.time)}` : "–"}</td>
+        <td>${tableCell("clock", name)?.text ?? "?"}</td></tr>`;
     })}</tbody>
   </table>`;
 }
@@ -78,7 +71,7 @@ function Askers({ all }) {
 function Latest({ all, chosen }) {
   const { clocks: texts, noAnswer } = tapTabTexts();
   return html`<table class="tap-requests">
-    <thead><tr><th>${texts.latest}</th><th>${texts.told}</th><th>${texts.roundTrip}</th><th>${texts.difference}</th></tr></thead>
+    <thead><tr><th>${texts.latest}</th><th>${texts.told}</th><th>${texts.roundTrip}</th></tr></thead>
     <tbody>${all
       .slice(-LISTED_MAX)
       .reverse()
@@ -88,8 +81,8 @@ function Latest({ all, chosen }) {
             ${timeOfDay(request.time)} ${request.source} → ${listOf(receiversOf(request))}</button></td>
           ${
             answer
-              ? html`<td>${timeIn(answer)}</td><td>${duration(answer.time - request.time)}</td><td>${difference(request)}</td>`
-              : html`<td colspan="3" class=${request.pattern === "request" ? "warn" : ""}>${request.pattern === "request" ? noAnswer : request.kind}</td>`
+              ? html`<td>${timeIn(answer)}</td><td>${duration(answer.time - request.time)}</td>`
+              : html`<td colspan="2" class=${request.pattern === "request" ? "warn" : ""}>${request.pattern === "request" ? noAnswer : request.kind}</td>`
           }</tr>`;
       })}</tbody>
   </table>`;

@@ -11,6 +11,7 @@ import { listOf, timeOfDay } from "../texts/catalogue.js";
 import { electionTexts } from "../texts/election.js";
 import { tapTabTexts } from "../texts/tap-tabs.js";
 import { duration, moment, namedCoordinators, open, receiversOf, sentenceOf, shownMessage, tap } from "./shown.js";
+import { tableCell } from "./table.js";
 
 /** @typedef {import("./store.js").Decoded} Decoded */
 /** @typedef {{ time: number, message?: Decoded, told?: import("../model/types.js").Told }} Row */
@@ -75,10 +76,10 @@ function headline(rows, named) {
 /** @param {{ role: import("../model/types.js").Role, isNamed: boolean }} props */
 function Head({ role, isNamed }) {
   const texts = tapTabTexts();
-  const rankReply = tap.store.until("rank", moment()).findLast((reply) => receiversOf(reply).includes(role.name));
+  const rank = tableCell("rank", role.name);
   return html`<li class=${role.life} data-server=${role.name}>
     <button class="server" title=${role.name} aria-pressed=${page.selected === role.name} onClick=${() => toggleRole(role.name)}><b>${role.name}</b></button>
-    ${rankReply && html`<span class="soft">≈ rank ${rankReply.reading.rank}</span>`}
+    ${rank && html`<span class="soft">≈ rank ${rank.text}</span>`}
     ${role.life !== "up" && html`<span class=${partLook(role)}>${partOf(role)}</span>`}
     ${isNamed && html`<${Roof} /><span class="guess">${texts.coordinator}</span>`}
   </li>`;

@@ -2,7 +2,7 @@
 
 import { html } from "../base/view.js";
 import { app, page } from "../frame/app.js";
-import { rolesOf } from "../model/cluster.js";
+import { programsOf } from "../model/health.js";
 import { tapTexts } from "../texts/tap.js";
 import { findings, tap } from "./shown.js";
 
@@ -40,7 +40,9 @@ function gaps() {
   const { counts, hosts, seconds } = tap.store;
   if (!counts.messages) return [texts.nothingExamined];
   const absent = examined().flatMap(([name, count]) => (count ? [] : [name]));
-  const idle = rolesOf(page.state).flatMap(({ name }) => (hosts.has(name) ? [] : [name]));
+  const idle = programsOf(page.state)
+    .flatMap(({ name }) => (hosts.has(name) ? [] : [name]))
+    .sort();
   return [
     absent.length && texts.unrecognised(absent.join(", ")),
     idle.length && texts.idle(idle.slice(0, NAMES_SHOWN).join(", ") + (idle.length > NAMES_SHOWN ? " …" : "")),
@@ -54,6 +56,6 @@ export function Examined() {
   return html`<div class="tap-examined">
     ${counts.length > 0 && html`<p>${texts.examined(counts.join(", "))}</p>`}
     ${gaps().map((sentence) => html`<p>${sentence}</p>`)}
-    <p class="soft">${page.isLive ? texts.moreAtPrompt : texts.moreInSummary}</p>
+    <p class="soft">${page.isLive && !page.onlyWatches ? texts.moreAtPrompt : texts.moreInSummary}</p>
   </div>`;
 }

@@ -83,7 +83,7 @@ function ValueCard({ event: { who, type, label, shown, id }, message }) {
   );
   const after = tap.store.between(time, Infinity).filter(isMessage).find(isItsOwn);
   const greatest = receivedStamps.length ? Math.max(...receivedStamps) : undefined;
-  const isLow = type === "send" && message.stamp !== null && greatest !== undefined && message.stamp <= greatest;
+  const lagsBehind = type === "send" ? message.reading.lags_behind : undefined;
   const facts = [
     [texts.before, before?.stamp],
     type === "send" ? [texts.greatest, greatest] : [texts.after, after?.stamp],
@@ -92,7 +92,7 @@ function ValueCard({ event: { who, type, label, shown, id }, message }) {
     <p class="sum">${shown}</p>
     ${message.stamp === null ? html`<p>${texts.unknown}</p>` : type === "receive" && html`<p>${texts.atLeast}</p>`}
     ${facts.map(([name, value]) => value !== undefined && html`<p>${name}: <b>${value}</b></p>`)}
-    ${isLow && html`<p class="warn">${texts.tooLow(greatest)}</p>`}
+    ${lagsBehind && html`<p class="warn">${texts.tooLow(lagsBehind)}</p>`}
   </div>`;
 }
 

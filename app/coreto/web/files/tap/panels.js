@@ -7,7 +7,7 @@ import { language, timeOfDay } from "../texts/catalogue.js";
 import { tapTexts } from "../texts/tap.js";
 import { Examined, findingsTitle } from "./examined.js";
 import { fieldsOf } from "./payload.js";
-import { choose, findings, hold, latest, moment, sentenceOf, shownMessage, tap } from "./shown.js";
+import { choose, findings, hasContainers, hold, latest, moment, sentenceOf, shownMessage, tap } from "./shown.js";
 import { isMessage } from "./store.js";
 
 const LAST_LINES = 3;
@@ -50,6 +50,12 @@ export function MessageCard({ message = shownMessage() }) {
   </section>`;
 }
 
+/** Whether a piped capture is waiting for traffic, is behind, or has lost packets. */
+export function CaptureNotice() {
+  const told = latest("capture_changed");
+  return html`<p class="card tap-capture" role="status">${told && sentenceOf(told)}</p>`;
+}
+
 /** @param {string[]} names */
 function openLogs(names) {
   tap.lanes = names;
@@ -62,10 +68,10 @@ export function ContainerCard() {
   const seen = latest("host_seen", (event) => event.name === name);
   const lines = tap.store.last(moment(), LAST_LINES, (entry) => !isMessage(entry) && entry.name === name);
   return html`<section class="card tap-message" aria-label=${name} tabindex="0">
-    <h2 class="row">${name}<button class="end" onClick=${() => openLogs([name])}>${texts.openLog}</button></h2>
+    <h2 class="row">${name}${hasContainers() && html`<button class="end" onClick=${() => openLogs([name])}>${texts.openLog}</button>`}</h2>
     ${seen && html`<p class="tap-reason">${sentenceOf(seen)}</p>`}
     <p class="soft">${[seen?.event.address, ...(seen?.event.sockets ?? [])].filter(Boolean).join(" · ")}</p>
-    ${lines.length ? html`<div class="tap-lines">${lines.map((line) => "text" in line && html`<${LogLine} key=${line} text=${line.text} />`)}</div>` : html`<p class="soft">${texts.noLines}</p>`}
+    ${lines.length ? html`<div class="tap-lines">${lines.map((line) => "text" in line && html`<${LogLine} key=${line} text=${line.text} />`)}</div>` : hasContainers() && html`<p class="soft">${texts.noLines}</p>`}
   </section>`;
 }
 

@@ -15,11 +15,12 @@ import { TappedCopies, latestOfCopies } from "./copies.js";
 import { TappedElection, electionSteps, latestOfElection } from "./election.js";
 import { TappedLamport } from "./lamport.js";
 import { Logs } from "./logs.js";
-import { ContainerCard, download, FindingsCard, MessageCard } from "./panels.js";
-import { tap } from "./shown.js";
+import { CaptureNotice, ContainerCard, download, FindingsCard, MessageCard } from "./panels.js";
+import { hasContainers, latest, tap } from "./shown.js";
 import { Store } from "./store.js";
+import { TappedTable } from "./table.js";
 
-const WITH_PANELS = ["overview", "network", "logs", "election", "clocks", "copies"];
+const WITH_PANELS = ["overview", "network", "agreement", "logs", "election", "clocks", "copies"];
 
 addListener((line) => {
   if (line.hello) tap.store = new Store(); // a new stream begins from the start
@@ -27,7 +28,8 @@ addListener((line) => {
   if (line.tapped) tap.store.take(line.tapped);
 });
 addTab({ name: "overview", source: "tap", order: 10, key: "o", label: () => logTexts().overview.tab, View: StageView });
-addTab({ name: "logs", source: "tap", order: 15, label: () => tapTexts().logs, View: Logs });
+addTab({ name: "agreement", source: "tap", order: 12, label: () => tapTabTexts().table.tab, View: TappedTable });
+addTab({ name: "logs", source: "tap", order: 15, label: () => tapTexts().logs, isOffered: hasContainers, View: Logs });
 addTab({
   name: "election",
   source: "tap",
@@ -61,6 +63,12 @@ addPanel({
   place: "side",
   isShown: () => page.state.source === TAP && WITH_PANELS.includes(page.tab),
   View: () => html`<${page.selected ? ContainerCard : MessageCard} /><${FindingsCard} />`,
+});
+addPanel({
+  name: "tap-capture",
+  place: "top",
+  isShown: () => page.onlyWatches && latest("capture_changed")?.event.state !== "reading",
+  View: CaptureNotice,
 });
 addPanel({
   name: "tap-save",

@@ -1,7 +1,6 @@
 // What the tap's panels share: the store, what has been inferred, and what the user has chosen.
 
 import { app, change, page } from "../frame/app.js";
-import { announcements } from "../model/election.js";
 import { decimal, language } from "../texts/catalogue.js";
 import { isMessage, Store } from "./store.js";
 
@@ -30,7 +29,7 @@ export function hold() {
 export const sentenceOf = ({ words }) => words[language()];
 
 /** The latest event of a kind up to the shown moment. @param {string} kind @param {(event: any) => boolean} wanted */
-export const latest = (kind, wanted = () => true) => app.player.toldUntil().filter(({ event }) => event.event === kind && wanted(event)).at(-1);
+export const latest = (kind, wanted = () => true) => app.player.toldUntil().findLast(({ event }) => event.event === kind && wanted(event));
 
 /** The findings of the whole run that still hold: causes first, then the oldest. They stay listed while the user looks at their past. */
 export function findings() {
@@ -40,14 +39,16 @@ export function findings() {
   return [...byKey.values()].filter(({ event }) => event.on !== false).sort((one, other) => one.event.order - other.event.order || one.event.at - other.event.at);
 }
 
-/** The latest announced coordinator, and those that the tap finds to compete with it. */
+/** The latest announced coordinator; or, if the servers disagree, each one that a running server follows. @returns {string[]} */
 export function namedCoordinators() {
-  const finding = app.player.toldUntil().findLast(({ event }) => event.finding === "two_coordinators")?.event;
-  /** @type {string[]} */
-  const rivals = finding && (finding.on ?? true) ? (finding.names ?? []) : [];
-  const named = announcements(page.state).map(({ coordinator }) => coordinator).filter((name) => rivals.includes(name));
-  return [...new Set([page.state.coordinator, ...named])].filter((name) => name && page.state.roles[name]?.life !== "down");
+  const row = latest("table_changed")?.event.table.rows.find((/** @type {{ name: string }} */ { name }) => name === "follows");
+  const isUp = (/** @type {string} */ name) => Boolean(name) && page.state.roles[name]?.life !== "down";
+  const followed = row?.verdict === "disagree" ? Object.entries(row.cells).flatMap(([name, cell]) => (cell && isUp(name) ? [cell.value] : [])) : [];
+  return [...new Set([page.state.coordinator, ...followed])].filter(isUp);
 }
+
+/** Whether the programs run in containers, whose output Coreto reads. */
+export const hasContainers = () => tap.store.hasLines || (page.isLive && !page.onlyWatches);
 
 /** The clicked message; else the latest announcement, or the latest message. @returns {Decoded | undefined} */
 export function shownMessage() {

@@ -26,8 +26,8 @@
  * @typedef {Line | Decoded} Entry
  */
 
-/** @typedef {{ time?: number, rank?: number, refused?: boolean, text?: string, posts?: string[] }} Reading see journal/traffic_events.py */
-/** @typedef {"election" | "time" | "rank" | "posts"} Subject */
+/** @typedef {{ time?: number, rank?: number, refused?: boolean, text?: string, posts?: string[], lags_behind?: number }} Reading see journal/traffic_events.py */
+/** @typedef {"election" | "time" | "posts"} Subject */
 
 const NO_READING = Object.freeze({});
 /** More than Coreto itself keeps; then the oldest tenth is dropped. */
@@ -47,9 +47,10 @@ export class Store {
     /** @type {Map<string, Decoded>} */
     this.byId = new Map();
     /** The first hops that each tab shows. @type {Record<Subject, Decoded[]>} */
-    this.subjects = { election: [], time: [], rank: [], posts: [] };
+    this.subjects = { election: [], time: [], posts: [] };
     /** Whether the journal says what any message is for. */
     this.hasActs = false;
+    this.hasLines = false;
     /** How many messages of each sort were taken. Only `messages` counts every hop, as `coreto tap` does. */
     this.counts = { messages: 0, replies: 0, subscriptions: 0, publications: 0, stamps: 0, heartbeats: 0 };
     /** The hosts that have sent or received a message. @type {Set<string>} */
@@ -63,6 +64,7 @@ export class Store {
   take({ messages = [], lines = [] }) {
     /** @type {Entry[]} */
     const added = lines.map(([time, name, text]) => ({ time, name, text }));
+    this.hasLines ||= lines.length > 0;
     for (const [time, source, target, id, cause, pattern, kind, topic, format, payload, stampField, size, isForwarded, stamp, act, reading] of messages) {
       const message = { time, source, target, id, cause, pattern, kind, topic, format, payload, stampField, size, isForwarded, stamp, act, reading: reading ?? NO_READING };
       this.byId.set(id, message);
@@ -100,7 +102,6 @@ export class Store {
     }
     if (first) first.reply ??= message;
     subject?.push(message);
-    if (reading.rank !== undefined) this.subjects.rank.push(message);
     if (reading.text !== undefined) this.subjects.posts.push(message);
   }
 

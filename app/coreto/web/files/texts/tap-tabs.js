@@ -9,10 +9,23 @@ import { listOf, section } from "./catalogue.js";
 const en = {
   noAnswer: "no reply seen",
   coordinator: "≈ coordinator",
+  table: {
+    tab: "Agreement",
+    none: "No server or client has been recognised so far.",
+    disagree: (/** @type {string[]} */ rows) => `The programs disagree: ${listOf(rows)}.`,
+    differ: (/** @type {string[]} */ rows) => `Different, without a finding so far: ${listOf(rows)}.`,
+    agree: (/** @type {number} */ count, /** @type {number} */ all) =>
+      count === all
+        ? `The programs agree in all ${all} rows.`
+        : `The programs agree in ${count} of ${all} rows; the rest were never seen.`,
+    verdicts: { agree: "agree", differ: "differ", disagree: "disagree", unseen: "never seen" },
+    down: "down",
+    limit: "≈ Inferred from the traffic. Click a value to see the message that shows it.",
+  },
   election: {
     none: "No coordinator has been announced in the traffic.",
     /** @type {OfOne} */ one: (name) => `The latest announcement names ${name} as coordinator.`,
-    several: (/** @type {string[]} */ names) => `The announcements disagree: they name ${listOf(names)}.`,
+    several: (/** @type {string[]} */ names) => `The servers disagree: they follow ${listOf(names)}.`,
     /** @type {OfOne} */ gone: (name) => `${name} is down, and nobody has been announced since.`,
     /** @type {OfOne} */ named: (name) => `announced ${name}`,
     /** @type {OfMessage} */ calls: (one, other, kind) => `${one} calls ${other}: ${kind}.`,
@@ -31,9 +44,7 @@ const en = {
     timestamp: "request timestamp",
     told: "time in the reply",
     roundTrip: "round trip",
-    difference: "reply − request",
-    underOneSecond: "under 1 s",
-    columns: ["server", "requests", "answered", "last asked"],
+    columns: ["server", "requests", "answered", "last asked", "clock offset"],
     latest: "Latest requests",
     limit:
       "≈ Coreto infers which messages ask for the time and which field holds it. The traffic doesn't show whether a server then sets its clock.",
@@ -49,25 +60,23 @@ const en = {
     greatest: "highest value received since",
     after: "its next message",
     atLeast: "By Lamport's rule, its counter is at least this once it has read the message.",
-    tooLow: (/** @type {number} */ least) =>
-      `If it read the messages it received, its counter was already at least ${least}, so this value is too low.`,
+    tooLow: (/** @type {number} */ least) => `Its counter had already reached ${least}, so this value is too low.`,
     programs: "Programs",
   },
   copies: {
     tab: "Copies",
     none: "No chat messages recognised so far.",
-    all: (/** @type {number} */ count) =>
-      count === 1 ? "The only message reached every server." : `All ${count} messages reached every server.`,
-    some: (/** @type {number} */ count, /** @type {number} */ all) =>
-      `Not seen to reach every server: ${count} of ${all}.`,
+    all: "No running server is missing a message.",
+    some: (/** @type {string[]} */ names) => `Some messages were not seen to reach ${listOf(names)}.`,
+    undecided: "The traffic does not show whether every server has every message.",
     onlyMissing: "missing only",
     message: "message",
-    of: (/** @type {number} */ count, /** @type {number} */ all) => `${count} of ${all}`,
+    /** @type {OfOne} */ missing: (count) => `missing: ${count}`,
     client: "✓ client",
     /** @type {OfOne} */ copy: (delay) => `≈ ${delay}`,
     unseen: "not seen",
     limit:
-      "✓ it got the client's request. ≈ a copy with this text arrived after this delay. The traffic does not show what a server stores, or what it reads from a shared folder.",
+      "✓ it got the client's request. ≈ a copy with this text arrived after this delay. ? unknown. The traffic does not show what a server stores, or what it reads from a shared folder.",
   },
 };
 
@@ -75,10 +84,23 @@ const en = {
 const pt = {
   noAnswer: "sem sinal de resposta",
   coordinator: "≈ coordenador",
+  table: {
+    tab: "Acordo",
+    none: "Nenhum servidor ou cliente foi reconhecido até este momento.",
+    disagree: (rows) => `Os programas discordam: ${listOf(rows)}.`,
+    differ: (rows) => `Há diferenças, ainda sem achado: ${listOf(rows)}.`,
+    agree: (count, all) =>
+      count === all
+        ? `Os programas concordam nas ${all} linhas.`
+        : `Os programas concordam em ${count} de ${all} linhas; as outras não foram vistas.`,
+    verdicts: { agree: "concordam", differ: "diferem", disagree: "discordam", unseen: "nunca visto" },
+    down: "fora do ar",
+    limit: "≈ Deduzido do tráfego. Clique em um valor para ver a mensagem que o mostra.",
+  },
   election: {
     none: "Nenhum coordenador foi anunciado no tráfego.",
     one: (name) => `O último anúncio aponta ${name} como coordenador.`,
-    several: (names) => `Os anúncios discordam: apontam ${listOf(names)}.`,
+    several: (names) => `Os servidores discordam: seguem ${listOf(names)}.`,
     gone: (name) => `${name} está fora do ar, e ninguém foi anunciado depois disso.`,
     named: (name) => `anunciou ${name}`,
     calls: (one, other, kind) => `${one} chama ${other}: ${kind}.`,
@@ -97,9 +119,7 @@ const pt = {
     timestamp: "timestamp do pedido",
     told: "hora na resposta",
     roundTrip: "ida e volta",
-    difference: "resposta − pedido",
-    underOneSecond: "menos de 1 s",
-    columns: ["servidor", "pedidos", "respondidos", "último pedido a"],
+    columns: ["servidor", "pedidos", "respondidos", "último pedido a", "desvio"],
     latest: "Últimos pedidos",
     limit:
       "≈ O Coreto infere quais mensagens pedem a hora e qual campo a informa. O tráfego não mostra se o servidor acerta o relógio depois.",
@@ -115,26 +135,23 @@ const pt = {
     greatest: "maior valor recebido desde então",
     after: "próxima mensagem dele",
     atLeast: "Pela regra de Lamport, este é o valor mínimo do contador após a leitura da mensagem.",
-    tooLow: (least) =>
-      `Se ele leu as mensagens recebidas, o contador já valia pelo menos ${least}, e este valor é baixo demais.`,
+    tooLow: (least) => `O contador dele já tinha chegado a ${least}, então este valor é baixo demais.`,
     programs: "Programas",
   },
   copies: {
     tab: "Cópias",
     none: "Nenhuma mensagem de chat foi reconhecida até este momento.",
-    all: (count) =>
-      count === 1
-        ? "A única mensagem chegou a todos os servidores."
-        : `As ${count} mensagens chegaram a todos os servidores.`,
-    some: (count, all) => `Mensagens que podem faltar em algum servidor: ${count} de ${all}.`,
+    all: "Não falta mensagem em nenhum servidor no ar.",
+    some: (names) => `Algumas mensagens não foram vistas chegando a ${listOf(names)}.`,
+    undecided: "O tráfego não mostra se todos os servidores têm todas as mensagens.",
     onlyMissing: "só as que faltam",
     message: "mensagem",
-    of: (count, all) => `${count} de ${all}`,
+    missing: (count) => `faltam: ${count}`,
     client: "✓ cliente",
     copy: en.copies.copy,
     unseen: "não vista",
     limit:
-      "✓ recebeu a requisição do cliente. ≈ uma cópia com este texto chegou após o tempo indicado. O tráfego não mostra o que um servidor grava, nem o que ele lê de uma pasta compartilhada.",
+      "✓ recebeu a requisição do cliente. ≈ uma cópia com este texto chegou após o tempo indicado. ? não se sabe. O tráfego não mostra o que um servidor grava, nem o que ele lê de uma pasta compartilhada.",
   },
 };
 

@@ -36,6 +36,7 @@ from coreto.projects.check.system.reading import MeaningRow, reading_of
 from coreto.projects.check.system.record import TapInput
 from coreto.projects.check.system.timeline import CAUSE_SECONDS, Outage
 from coreto.projects.compose.plan import VISITOR
+from coreto.projects.tap.findings.listing import DISAGREEMENTS
 from coreto.projects.tap.meaning.content import Message
 from coreto.projects.tap.summary import FindingSummary
 from coreto.texts import _
@@ -365,7 +366,7 @@ def findings_about_group(facts: Facts) -> list[FindingSummary]:
     return [
         finding
         for finding in facts.summary.findings
-        if finding.code not in ("no_coordinator", "not_copied")
+        if finding.code not in ("no_coordinator", *DISAGREEMENTS)
         if VISITOR not in finding.names
         and finding.time < facts.end
         and not (finding.code in ("clock_fell", "clock_ignored") and facts.tap_misread_the_clock)

@@ -1,0 +1,270 @@
+"""Decides which program owns each socket of a live capture, where several programs share an address.
+
+The evidence, strongest first:
+
+1. The operating system names the socket's process.
+2. The survey of the capture has placed the socket (see `live`).
+3. The socket's first message has the name of a server or a client.
+
+Any other socket is loose. A name is tied to a process by a port that its message mentions, by the process's command
+line, or by a Lamport clock that it keeps continuing. Until then, a server's name is a loose host too.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from pathlib import PureWindowsPath
+
+from coreto.projects.tap.conversations import BRIEF_SOCKETS
+from coreto.projects.tap.formats.payloads import Payload, is_numbered, is_word, leaves
+from coreto.projects.tap.hosts import OTHERS, Hosts, is_own_name
+from coreto.projects.tap.meaning.content import fields_of
+from coreto.projects.tap.meaning.words import says
+from coreto.projects.tap.message import Host
+from coreto.projects.tap.processes import Endpoint, Process, Processes
+from coreto.projects.tap.survey.programs import MENTIONED_PORT, VOTES_SHARE, VOTES_SURE
+from coreto.projects.tap.survey.sockets import CLOCK_STEP
+from coreto.projects.tap.wire.network import write_address
+from coreto.projects.tap.wire.tcp import Stream
+
+LABEL_CHARACTERS_MAX = 24
+
+_SCRIPT = re.compile(r"[^-].*\.[a-z]{1,4}")
+Fields = list[tuple[str, object]]
+
+
+class Owners:
+    """The `OwnerFinder` of a live capture."""
+
+    def __init__(self, hosts: Hosts, processes: Processes) -> None:
+        self.unregistered: dict[str, Host] = {}
+        """The loose host for each server's name that is not yet tied to a process."""
+        self._hosts = hosts
+        self._processes = processes
+        self._by_process: dict[Process, Host] = {}
+        self._current: dict[Host, Process] = {}
+        """The process of each host's latest run."""
+        self._names: dict[Host, str] = {}
+        """The name that was tied to each process. Its `alias` follows only once the roles are known."""
+        self._votes: dict[Host, Counter[Host]] = defaultdict(Counter)
+        hosts.local_addresses = processes.local_addresses
+
+    # A new connection.
+
+    def awaits_name(self, client_stream: Stream) -> bool:
+        if client_stream.zmtp.socket not in ("REQ", "DEALER", "PUSH"):
+            return False
+        self._owner(client_stream.reverse, listens=True)  # this may show that the address is one of this computer
+        address, port = _source_of(client_stream)
+        if self._owner(client_stream, listens=False) or not self._hosts.is_shared(address):
+            return False
+        return self._hosts.surveyed_host(address, port, client_stream.number) is None
+
+    def ends(self, client_stream: Stream, first_payloads: list[Payload]) -> tuple[Host, Host]:
+        client = self._owned_host(client_stream, listens=False)
+        listener = self._owned_host(client_stream.reverse, listens=True)
+        listener = listener or self._hosts.at(*_source_of(client_stream.reverse))
+        return client or self._unowned_client(client_stream, listener, first_payloads), listener
+
+    def _owner(self, stream: Stream, *, listens: bool) -> Process | None:
+        return self._processes.owner(_source_of(stream), _source_of(stream.reverse), stream.began, listens=listens)
+
+    def _owned_host(self, stream: Stream, *, listens: bool) -> Host | None:
+        process = self._owner(stream, listens=listens)
+        if process is None:
+            return None
+        host = self._host_of(process, stream.began)
+        self._hosts.add_address(host, *_source_of(stream))
+        return host
+
+    def _host_of(self, process: Process, time: float) -> Host:
+        host = self._by_process.get(process) or self._earlier_run(process)
+        if host is None:
+            host = self._hosts.by_name(_label(process), is_named=False)
+        if host.name == OTHERS:
+            return host
+        if process not in self._by_process:
+            host.ended = max(host.ended, host.last_time)
+            host.begin_run(time)
+            self._current[host] = process
+        host.has_process = True
+        self._by_process[process] = host
+        return host
+
+    def _earlier_run(self, process: Process) -> Host | None:
+        """Return the host that has ended, and whose command this process repeats. If that command lacks the host's
+        name, the new process may choose another."""
+        for host, earlier in self._current.items():
+            is_repeated = earlier.command == process.command and earlier in self._processes.end_times
+            if is_repeated and (not host.alias or _has_word(process, host.alias)):
+                return host
+        return None
+
+    def _unowned_client(self, client_stream: Stream, listener: Host, first_payloads: list[Payload]) -> Host:
+        address, port = _source_of(client_stream)
+        if not self._hosts.is_shared(address):
+            return self._hosts.at(address)
+        if surveyed_host := self._hosts.surveyed_host(address, port, client_stream.number):
+            return surveyed_host
+        fields = [field for payload in first_payloads for field in _fields_in(payload)]
+        if named_host := self._named_host(fields, listener, address, client_stream.began):
+            return named_host
+        # Brief sockets share a host for each port that they connect to, so that their number is limited.
+        socket_type = client_stream.zmtp.socket
+        if socket_type in BRIEF_SOCKETS:
+            return self._loose_host(f"{socket_type}→{client_stream.flow.target_port}", address)
+        return self._loose_host(f"{socket_type}:{port}", address)
+
+    def _loose_host(self, name: str, address: str) -> Host:
+        host = self._hosts.by_name(name, is_named=False)
+        host.address = address
+        host.is_socket = True
+        return host
+
+    # Names.
+
+    def _named_host(self, fields: Fields, listener: Host, address: str, time: float) -> Host | None:
+        """Return the program that a socket's first message names as its sender."""
+        words = [str(value) for _key, value in fields if is_word(value)]
+        names = [str(value) for key, value in fields if is_word(value) and (is_own_name(key) or is_numbered(key))]
+        if listener.role == "reference" or any(says("asks the reference", word) for word in words):
+            names = [name for name in names if not _is_request_word(name)]
+            return self._registering_server(names[0], fields, address, time) if len(set(names)) == 1 else None
+        # A server that passes a user's message on to another server sends that user's name too.
+        has_broker = any(host.role == "broker" for host in self._hosts.all)
+        is_from_client = listener.role == "broker" or not has_broker
+        roles = ("server", "client") if is_from_client else ("server",)
+        known_hosts = [host for host in self._running() if host.alias in names and host.role in roles]
+        known_hosts += [self.unregistered[name] for name in names if name in self.unregistered]
+        if known_hosts:
+            return known_hosts[0] if len(known_hosts) == 1 else None
+        if is_from_client and any(says("login", word) for word in words):
+            user_names = {name for name in names if not says("login", name)}
+            return self._new_client(user_names.pop(), address) if len(user_names) == 1 else None
+        return None
+
+    def _registering_server(self, name: str, fields: Fields, address: str, time: float) -> Host | None:
+        """Return the server that gives a name to the reference."""
+        for key, value in fields:
+            match = MENTIONED_PORT.fullmatch(str(value)) if isinstance(value, str) or says("port", key) else None
+            if match and (process := self._processes.listener((address, int(match[1])))):
+                return self._named(self._host_of(process, time), name)
+        if host := self._started_as(name):
+            return self._named(host, name)
+        if namesakes := self._servers_called(name):
+            return namesakes[0] if len(namesakes) == 1 else None
+        host = self._loose_host(f"{name}?", address)
+        return host if host.name == OTHERS else self.unregistered.setdefault(name, host)
+
+    def _named(self, host: Host, name: str) -> Host:
+        self._names[host] = name
+        return host
+
+    def _servers_called(self, name: str) -> list[Host]:
+        return [
+            host
+            for host in self._running()
+            if self._names.get(host) == name or (host.alias == name and host.role == "server")
+        ]
+
+    def _new_client(self, name: str, address: str) -> Host:
+        host = self._started_as(name) or self._hosts.by_name(f"{name}@{address}", is_named=False)
+        host.address = host.address or address
+        return host
+
+    def _started_as(self, name: str) -> Host | None:
+        """Return the only running process with a name in its command line that has not yet used any name."""
+        candidates = [host for host in self._nameless() if _has_word(self._current[host], name)]
+        return candidates[0] if len(candidates) == 1 else None
+
+    def _running(self) -> list[Host]:
+        return [host for host in self._hosts.all if not (host.is_socket or host.is_down)]
+
+    def _nameless(self) -> list[Host]:
+        running = (host for host in self._current if not (host.is_down or host in self._names))
+        return [host for host in running if not host.alias and host.role in ("server", "client", "unknown")]
+
+    # Later evidence.
+
+    def on_stamp(self, sender: Host, stamp: int) -> None:
+        """Let a message of an unregistered name vote for the one nameless server whose clock it continues."""
+        if sender in self.unregistered.values():
+            servers = [host for host in self._nameless() if host.role == "server"]
+            near_servers = [host for host in servers if 0 < stamp - host.last_stamp <= CLOCK_STEP]
+            if len(near_servers) == 1:
+                self._votes[sender][near_servers[0]] += 1
+
+    def next_merge(self) -> tuple[Host, Host] | None:
+        """Return a host that has turned out to be a part of another, and that other. The caller merges them."""
+        for name, part in self.unregistered.items():
+            if host := self._process_behind(name, part):
+                del self.unregistered[name]
+                self._votes.pop(part, None)
+                return part, self._named(host, name)
+        for part, host in self._namesakes():
+            process = self._current[host] = self._current.pop(part)
+            self._by_process[process] = host
+            self._names.pop(part, None)
+            host.has_process = True
+            host.begin_run(part.started)
+            return part, host
+        return None
+
+    def _process_behind(self, name: str, part: Host) -> Host | None:
+        if namesakes := self._servers_called(name):
+            return namesakes[0]
+        if host := self._started_as(name):
+            return host
+        asked_hosts = {link.peer for link in part.links}
+        servers = [host for host in self._nameless() if host.role == "server" and host not in asked_hosts]
+        if len(servers) == len(self.unregistered) == 1:
+            return servers[0]
+        votes = self._votes[part]
+        for host, count in votes.most_common(1):
+            if host in servers and count >= max(VOTES_SURE, VOTES_SHARE * votes.total()):
+                return host
+        return None
+
+    def _namesakes(self) -> Iterator[tuple[Host, Host]]:
+        """Yield each running process with an earlier host of the same name, which has ended or has had no process."""
+        for part in self._current:
+            if not part.alias or part.is_down:
+                continue
+            for host in self._hosts.all:
+                is_vacant = host.is_down or (not host.has_process and host.address in self._hosts.local_addresses)
+                if is_vacant and not host.is_socket and (host.alias, host.role) == (part.alias, part.role):
+                    yield part, host
+
+    def ended_hosts(self, until: float) -> Iterator[tuple[Host, float]]:
+        """Yield the hosts that are not yet down, although their process had ended by `until`; each with that time."""
+        for host, process in self._current.items():
+            end_time = self._processes.end_times.get(process)
+            if end_time is not None and end_time <= until and not host.is_down:
+                yield host, end_time
+
+
+def _source_of(stream: Stream) -> Endpoint:
+    return write_address(stream.flow.source), stream.flow.source_port
+
+
+def _fields_in(payload: Payload) -> Fields:
+    value = fields_of(payload)
+    return leaves(value) or [("0", value)]
+
+
+def _is_request_word(word: str) -> bool:
+    return any(says(concept, word) for concept in ("asks the reference", "heartbeat", "list", "time request"))
+
+
+def _has_word(process: Process, word: str) -> bool:
+    """Whether an argument is this word, or ends with it, as `--name=s1` does."""
+    return any(argument.rpartition("=")[2] == word for argument in process.command[1:])
+
+
+def _label(process: Process) -> str:
+    """Return a name such as `server.py:4242`."""
+    script = next(filter(_SCRIPT.fullmatch, process.command[1:]), "".join(process.command[:1]))
+    name = PureWindowsPath(script).name  # this accepts both kinds of slashes
+    return f"{name[:LABEL_CHARACTERS_MAX]}:{process.pid}"

@@ -1,0 +1,130 @@
+"""The rows that the reference's replies fill: each server's `rank`, and whether it is `listed`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import combinations
+
+from coreto.journal.table_events import Cell
+from coreto.projects.tap.findings.listing import Case, Key
+from coreto.projects.tap.hosts import Hosts
+from coreto.projects.tap.meaning.content import content_of
+from coreto.projects.tap.meaning.reading import Meaning
+from coreto.projects.tap.meaning.words import says
+from coreto.projects.tap.message import Host, WireMessage
+from coreto.projects.tap.table.row import (
+    SETTLE_ROUNDS,
+    SETTLE_SECONDS,
+    Comparison,
+    Pace,
+    TableRow,
+    can_compare,
+    move_entry,
+)
+
+RANK_SECONDS = 5.0
+"""The least time that two servers may share a rank. A reference that has restarted gives the ranks out again."""
+EXPIRY_SECONDS = 65.0
+"""How long a reference may list a dead server, until it has shown its own timeout. Some wait for a minute."""
+
+
+class RankRow(TableRow):
+    """Looks for servers that share a rank."""
+
+    name = "rank"
+    code = "same_rank"
+
+    def __init__(self, meaning: Meaning) -> None:
+        super().__init__(meaning)
+        self._pace = Pace()
+        self.first_ranks: dict[Host, int] = {}
+        self._is_named = False
+        """Whether a key calls the number a rank. Otherwise it may be a count of the servers."""
+
+    def on_reply(self, reply: WireMessage) -> None:
+        rank = self._meaning.rank(reply)
+        if rank is None or self._meaning.is_refusal(reply):
+            return
+        self.cells[reply.receiver] = Cell(rank, reply.time, reply.id)
+        self.first_ranks.setdefault(reply.receiver, rank)
+        self._pace.note(reply.receiver, reply.time)
+        self._is_named = any(says("rank", leaf.key) for leaf in content_of(reply).counters)
+
+    def compare(self, servers: Sequence[Host], now: float) -> Comparison:
+        cells = self._current(servers)
+        pairs = [(one, other) for one, other in combinations(cells, 2) if cells[one].value == cells[other].value]
+        comparison = Comparison(can_compare(len(cells), servers), {host for pair in pairs for host in pair})
+        for pair, onset in self._onsets.update(pairs, servers, now).items():
+            if self._is_named and now - onset.time >= self._pace.settle_seconds(RANK_SECONDS):
+                cell = max((cells[host] for host in pair), key=lambda cell: cell.time)
+                comparison.cases.append(Case(Key(self.code, pair), onset.time, cell.message, {"rank": str(cell.value)}))
+        return comparison
+
+
+class ListedRow(TableRow):
+    """Compares the reference's list with the servers that are running."""
+
+    name = "listed"
+    code = "wrongly_listed"
+
+    def __init__(self, meaning: Meaning, hosts: Hosts) -> None:
+        super().__init__(meaning)
+        self._hosts = hosts
+        self._pace = Pace()
+        self._unheeded_beats: dict[Host, int] = {}
+        """How many heartbeats each server has sent since a list last had it."""
+        self._expiry_seconds = 0.0
+        """The longest that the reference has taken to remove a dead server."""
+
+    def on_heartbeat(self, request: WireMessage) -> None:
+        self._pace.note(request.sender, request.time)
+        self._unheeded_beats[request.sender] = self._unheeded_beats.get(request.sender, 0) + 1
+
+    def on_reply(self, reply: WireMessage, act: str) -> None:
+        listed_leaves = [leaf for leaf in content_of(reply).leaves if leaf.is_listed]
+        if not (listed_leaves or act == "servers") or self._meaning.is_refusal(reply):
+            return
+        names = self._meaning.servers_in(reply)
+        if not names and act != "servers":
+            return
+        # Some references keep a dead server on the list, and mark it.
+        has_marks = any(leaf.value is False or says("down", str(leaf.value)) for leaf in listed_leaves)
+        for host in self._hosts.all:
+            if host.role != "server" or not host.alias:
+                continue
+            is_listed = host.name in names
+            if has_marks and not host.is_running:
+                self.cells.pop(host, None)
+            elif is_listed or host is not reply.receiver:  # some lists leave out the server that asked
+                self._note(host, Cell(is_listed, reply.time, reply.id))
+
+    def _note(self, host: Host, cell: Cell) -> None:
+        earlier = self.cells.get(host)
+        if cell.value:
+            self._unheeded_beats[host] = 0
+        elif earlier and earlier.value and not host.is_running:
+            self._expiry_seconds = max(self._expiry_seconds, cell.time - host.ended)
+        self.cells[host] = cell
+
+    def merge_hosts(self, part: Host, host: Host) -> None:
+        super().merge_hosts(part, host)
+        move_entry(self._unheeded_beats, part, host)
+
+    def compare(self, servers: Sequence[Host], now: float) -> Comparison:
+        cells = self._current(servers)
+        absent = [host for host, cell in cells.items() if not cell.value]
+        comparison = Comparison(bool(cells), set(absent))
+        for host, onset in self._onsets.update(absent, servers, now).items():
+            # An idle server sends no heartbeats, so it rightly drops off the list.
+            was_due = onset.has_worked(host) or self._unheeded_beats.get(host, 0) > SETTLE_ROUNDS
+            if was_due and cells[host].time - onset.time >= self._pace.settle_seconds():
+                comparison.cases.append(Case(Key(self.code, (host,)), onset.time, cells[host].message))
+        expiry = self._pace.settle_seconds(max(2 * self._expiry_seconds, SETTLE_SECONDS))
+        expiry = expiry if self._expiry_seconds else max(expiry, EXPIRY_SECONDS)
+        for host, cell in self.cells.items():
+            if cell.value and host not in servers and cell.time > host.ended:
+                comparison.differing.add(host)
+                if cell.time - host.ended >= expiry:
+                    fields = {"cause": "down", "seconds": f"{expiry:.0f}"}
+                    comparison.cases.append(Case(Key(self.code, (host,), "down"), host.ended, cell.message, fields))
+        return comparison

@@ -1,0 +1,186 @@
+"""The rows about the servers' data: the messages that each one `lacks`, and the `channels` that it lists.
+
+They lead to findings only in a system that replicates, which its first recognised copy shows. Servers copy nothing
+before part 5 of the assignment, or if they share a database, and neither is a bug.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from itertools import takewhile
+
+from coreto.journal.table_events import Cell
+from coreto.projects.tap.chat_message_paths import Post, Posts
+from coreto.projects.tap.findings.listing import Case, Key
+from coreto.projects.tap.formats.payloads import WORD_MAX
+from coreto.projects.tap.hosts import Hosts
+from coreto.projects.tap.meaning.message_kinds import Shape
+from coreto.projects.tap.meaning.reading import Meaning
+from coreto.projects.tap.message import Host, WireMessage
+from coreto.projects.tap.table.row import Comparison, TableRow, can_compare, move_entry
+
+COPY_SECONDS = 15.0
+"""The least time that a copy gets to arrive. Some servers exchange their data only with each heartbeat."""
+TRAVEL_SECONDS = 1.0
+"""The copies of a younger message are probably on their way, so no server lacks it yet."""
+STARTUP_SECONDS = 10.0
+"""A server may open a socket this long before the first one that is known to be its own."""
+DOUBTFUL_SHARE = 0.25
+"""If it is unknown for more than this share of the posts whether a server has them, its cell is unknown."""
+POSTS_SHOWN = 50
+CHANNELS_MAX = 200
+
+
+def _settle_seconds(posts: Posts) -> float:
+    return max(COPY_SECONDS, 2 * posts.slowest_copy_seconds)
+
+
+class LacksRow(TableRow):
+    """Follows each accepted post until it has reached every server, including those that start later."""
+
+    name = "lacks"
+    code = "not_copied"
+
+    def __init__(self, meaning: Meaning, posts: Posts, hosts: Hosts, has_unread: Callable[[Host], bool]) -> None:
+        super().__init__(meaning)
+        self._posts = posts
+        self._hosts = hosts
+        self._has_unread = has_unread
+        self._missing: dict[Host, list[Post]] = {}
+        self._examined_until: dict[Host, int] = {}
+        """For each server, the `serial` of the latest post that was examined."""
+        self._doubtful_counts: Counter[Host] = Counter()
+        """How many posts each server may or may not have got."""
+        self._short_of_copies: dict[Post, None] = {}
+        """The posts with fewer copies than servers, where the sockets' owners are unknown."""
+
+    def compare(self, servers: Sequence[Host], now: float) -> Comparison:
+        # Before the part with the reference, servers know nothing of each other.
+        has_reference = any(host.role == "reference" for host in self._hosts.all)
+        if not self._posts.copy_count or not has_reference or self._hosts.is_partial:
+            return Comparison(is_seen=False)
+        comparison = Comparison(is_seen=False)
+        settle_seconds = _settle_seconds(self._posts)
+        readable_servers = [host for host in servers if not self._has_unread(host)]
+        for host in servers:
+            self.cells.pop(host, None)
+        for host in readable_servers:
+            missing = self._update_missing(host, servers, now)
+            total = self._posts.accepted_count - self._doubtful_counts[host]
+            if missing:
+                ids = tuple(post.id for post in missing[-POSTS_SHOWN:])
+                self.cells[host] = Cell(len(missing), missing[0].accepted_at, missing[0].id, total, posts=ids)
+                comparison.differing.add(host)
+            elif self._doubtful_counts[host] <= DOUBTFUL_SHARE * self._posts.accepted_count:
+                latest = next((post for post in reversed(self._posts.accepted) if host in post.routes_by_server), None)
+                self.cells[host] = Cell(0, now, latest.id if latest else "", total)
+            overdue = [post for post in missing if now - max(post.accepted_at, host.started) >= settle_seconds]
+            if overdue:
+                comparison.cases.append(_case(Key(self.code, (host,)), overdue))
+        comparison.is_seen = bool(servers) and all(host in self.cells for host in servers)
+        followed_posts = filter(self._posts.is_followed, self._short_of_copies)
+        self._short_of_copies = {post: None for post in followed_posts if _is_short(post, servers)}
+        if overdue := [post for post in self._short_of_copies if now - post.accepted_at >= settle_seconds]:
+            comparison.cases.append(_case(Key(self.code, (), "shared_address"), overdue))
+        return comparison
+
+    def _update_missing(self, host: Host, servers: Sequence[Host], now: float) -> list[Post]:
+        """Return the posts that a server certainly lacks, and that a running server could give it."""
+        examined_until = self._examined_until.get(host, 0)
+        unexamined = takewhile(lambda post: post.serial > examined_until, reversed(self._posts.accepted))
+        new_posts = [post for post in unexamined if now - post.accepted_at >= TRAVEL_SECONDS][::-1]
+        if new_posts:
+            self._examined_until[host] = new_posts[-1].serial
+        missing = []
+        for post in (*self._missing.get(host, ()), *new_posts):
+            if host in post.routes_by_server:
+                continue
+            if post.may_have_hidden_copies or not self._posts.is_followed(post):
+                self._doubtful_counts[host] += 1
+            elif _may_have_arrived_unseen(post, host):
+                self._doubtful_counts[host] += 1
+                self._short_of_copies[post] = None
+            else:
+                missing.append(post)
+        self._missing[host] = missing
+        return [post for post in missing if not post.routes_by_server.keys().isdisjoint(servers)]
+
+
+def _may_have_arrived_unseen(post: Post, host: Host) -> bool:
+    """Whether a loose socket that got a post could be this server's.
+
+    It could not if the server was down at the time, and the socket is older than that absence: the server's sockets
+    closed when it ended.
+    """
+    if not post.last_loose_arrival:
+        return False
+    if post.last_loose_arrival >= host.started or post.accepted_at <= host.absent_since:
+        return True
+    return post.newest_loose_socket >= (host.absent_since or host.started - STARTUP_SECONDS)
+
+
+def _is_short(post: Post, servers: Sequence[Host]) -> bool:
+    """Whether a post had too few arrivals for the servers that were running: two cannot have reached three."""
+    names = {host.alias for host in servers if host.alias and host.started <= post.accepted_at}
+    return not (post.has_common_text or post.may_have_hidden_copies) and post.arrival_count < len(names)
+
+
+def _case(key: Key, posts: list[Post]) -> Case:
+    fields = {"text": posts[0].text, "count": str(len(posts)), "cause": key.detail}
+    return Case(key, posts[0].accepted_at, posts[0].id, fields)
+
+
+class ChannelsRow(TableRow):
+    """Compares the lists of channels that the servers give to clients."""
+
+    name = "channels"
+    code = "channels_differ"
+
+    def __init__(self, meaning: Meaning, posts: Posts) -> None:
+        super().__init__(meaning)
+        self._posts = posts
+        self._listed_since: dict[Host, dict[str, float]] = {}
+        """The channels in each server's latest list, each with the time since which that server has listed it."""
+        self._history_shapes: set[Shape] = set()
+        """The kinds of requests that have named a channel. Their replies may look like lists, but are about it."""
+
+    def on_reply(self, reply: WireMessage, request: WireMessage) -> None:
+        shape = self._meaning.shape(request)
+        if shape not in self._history_shapes and self._meaning.names_channel(request):
+            self._history_shapes.add(shape)
+            self.cells.clear()
+        if shape in self._history_shapes or self._meaning.is_refusal(reply):
+            return
+        channels = sorted(self._meaning.listed(reply))
+        if len(channels) > CHANNELS_MAX:
+            return
+        earlier = self._listed_since.get(reply.sender, {})
+        self._listed_since[reply.sender] = {channel: earlier.get(channel, reply.time) for channel in channels}
+        self.cells[reply.sender] = Cell(tuple(channel[:WORD_MAX] for channel in channels), reply.time, reply.id)
+
+    def merge_hosts(self, part: Host, host: Host) -> None:
+        super().merge_hosts(part, host)
+        move_entry(self._listed_since, part, host)
+
+    def compare(self, servers: Sequence[Host], now: float) -> Comparison:
+        cells = self._current(servers)
+        comparison = Comparison(can_compare(len(cells), servers))
+        for host, cell in cells.items():
+            # Only a list that came after the other's shows a difference, because the channel may be newer.
+            omissions = [
+                (max(since, host.started), channel, other)
+                for other in cells
+                for channel, since in self._listed_since[other].items()
+                if since < cell.time and channel not in self._listed_since[host]
+            ]
+            if not omissions:
+                continue
+            comparison.differing.add(host)
+            since, channel, other = min(omissions, key=lambda omission: omission[:2])
+            settle_seconds = _settle_seconds(self._posts)
+            # The other must still list it afterwards too, or the channel may have been deleted.
+            if self._posts.copy_count and min(cell.time, cells[other].time) - since >= settle_seconds:
+                fields = {"channel": channel[:WORD_MAX], "seconds": f"{settle_seconds:.0f}"}
+                comparison.cases.append(Case(Key(self.code, (host, other)), since, cell.message, fields))
+        return comparison

@@ -1,0 +1,174 @@
+"""The rows that count messages: `lamport` stamps that lag, `receipts` of one post, and `refused` requests."""
+
+from __future__ import annotations
+
+from collections import defaultdict, deque
+from collections.abc import Sequence
+from dataclasses import dataclass
+from statistics import median_low
+from typing import ClassVar
+
+from coreto.journal.table_events import Cell
+from coreto.projects.tap.chat_message_paths import Post
+from coreto.projects.tap.findings.listing import Case, Key
+from coreto.projects.tap.formats.payloads import WORD_MAX
+from coreto.projects.tap.meaning.reading import Meaning
+from coreto.projects.tap.message import Host, WireMessage
+from coreto.projects.tap.table.row import SETTLE_SECONDS, Comparison, TableRow
+
+REPEATS_MIN = 5
+"""Fewer cases may be retries, or the effect of a restart."""
+RECEIPTS_KEPT = 9
+READERS_MAX = 1000
+STREAKS_MAX = 2000
+_CLIENT_ACTS = ("publish", "direct")
+_SERVER_ACTS = ("rank", "heartbeat", "servers", "time", "copy")
+"""The requests whose refusal is unusual. A name that is taken, or a lost election, is refused in a correct system."""
+
+
+@dataclass(slots=True)
+class _Count:
+    total: int = 0
+    odd: int = 0
+    time: float = 0.0
+    message: str = ""
+    """The latest odd message, or the first of all while there is none."""
+
+
+class _CountingRow(TableRow):
+    """A row whose cells say how many of a program's messages were odd."""
+
+    roles: ClassVar[tuple[str, ...]] = ("server", "reference", "client")
+
+    def __init__(self, meaning: Meaning) -> None:
+        super().__init__(meaning)
+        self._counts: dict[Host, _Count] = defaultdict(_Count)
+
+    def count(self, host: Host, message: WireMessage, *, is_odd: bool) -> None:
+        count = self._counts[host]
+        count.total += 1
+        if is_odd or count.total == 1:
+            count.odd += is_odd
+            count.time, count.message = message.time, message.id
+
+    def merge_hosts(self, part: Host, host: Host) -> None:
+        if added := self._counts.pop(part, None):
+            count = self._counts.setdefault(host, _Count(time=added.time, message=added.message))
+            count.total += added.total
+            count.odd += added.odd
+
+    def _update_cells(self) -> None:
+        self.cells = {host: Cell(one.odd, one.time, one.message, one.total) for host, one in self._counts.items()}
+
+
+class LamportRow(_CountingRow):
+    """Counts the Lamport timestamps that break the rule. No time can settle those, so each is a finding at once."""
+
+    name = "lamport"
+    related_codes = ("clock_fell", "clock_ignored")
+
+    def compare(self, servers: Sequence[Host], now: float) -> Comparison:
+        self._update_cells()
+        return Comparison(bool(self.cells), {host for host, cell in self.cells.items() if cell.value})
+
+
+@dataclass(slots=True)
+class _Streak:
+    """A server's refusals of one kind of request, since it last accepted one."""
+
+    time: float
+    message: str
+    kind: str
+    asker: Host
+    count: int = 0
+    last_time: float = 0.0
+
+
+class RefusedRow(_CountingRow):
+    """Counts the refusals that each program gets, and looks for a server that refuses what the others accept."""
+
+    name = "refused"
+    roles = ("server", "client")
+    code = "keeps_refusing"
+
+    def __init__(self, meaning: Meaning) -> None:
+        super().__init__(meaning)
+        self._streaks: dict[tuple[Host, str, str], _Streak] = {}
+        """By the server, the request's act, and its channel."""
+        self._acceptances: dict[tuple[str, str], tuple[float, Host]] = {}
+        """When each refused request was last accepted, and by whom."""
+
+    def on_reply(self, reply: WireMessage, request: WireMessage, act: str) -> None:
+        is_refused = self._meaning.is_refusal(reply)
+        self.count(request.author, reply, is_odd=is_refused)
+        if not (is_refused or self._streaks) or act not in (*_CLIENT_ACTS, *_SERVER_ACTS):
+            return
+        channel = self._meaning.channel(request) if act in _CLIENT_ACTS else ""
+        key = reply.sender, act, channel
+        if not is_refused:
+            self._streaks.pop(key, None)
+            if len(self._acceptances) < STREAKS_MAX or (act, channel) in self._acceptances:
+                self._acceptances[act, channel] = reply.time, reply.sender
+        elif key in self._streaks or len(self._streaks) < STREAKS_MAX:
+            streak = self._streaks.setdefault(key, _Streak(reply.time, reply.id, request.kind or act, request.author))
+            streak.count += 1
+            streak.last_time = reply.time
+            streak.asker = request.author
+
+    def compare(self, servers: Sequence[Host], now: float) -> Comparison:
+        self._update_cells()
+        comparison = Comparison(bool(self.cells))
+        cases: dict[Host, Case] = {}
+        for (host, act, channel), streak in self._streaks.items():
+            if streak.count < REPEATS_MIN or streak.last_time < host.started:
+                continue
+            comparison.differing.add(streak.asker)
+            if streak.last_time - max(streak.time, host.started) < SETTLE_SECONDS:
+                continue
+            accepted_at, other = self._acceptances.get((act, channel), (0.0, host))
+            if act in _SERVER_ACTS:
+                case = Case(Key(self.code, (host,)), streak.time, streak.message, {"kind": streak.kind})
+                cases.setdefault(host, case)
+            elif accepted_at > streak.time:
+                fields = {"cause": "channel", "channel": channel[:WORD_MAX]}
+                cases.setdefault(host, Case(Key(self.code, (host, other)), streak.time, streak.message, fields))
+        comparison.cases = list(cases.values())
+        return comparison
+
+
+class ReceiptsRow(TableRow):
+    """Counts how often a post is published to one subscriber. Each connection counts separately, because a program
+    may hold several bots."""
+
+    name = "receipts"
+    roles = ("server", "client")
+    code = "received_again"
+
+    def __init__(self, meaning: Meaning) -> None:
+        super().__init__(meaning)
+        self._deliveries: dict[int, tuple[Host, deque[tuple[Post, float, str]]]] = {}
+        """For each connection: its subscriber, and its latest posts, each with the time and id of its first receipt."""
+
+    def on_delivery(self, hop: WireMessage, post: Post) -> None:
+        if post.receipts[hop.connection] > 1:
+            return
+        if hop.connection not in self._deliveries and len(self._deliveries) >= READERS_MAX:
+            del self._deliveries[next(iter(self._deliveries))]
+        _reader, posts = self._deliveries.get(hop.connection) or (None, deque(maxlen=RECEIPTS_KEPT))
+        self._deliveries[hop.connection] = hop.receiver, posts
+        posts.append((post, hop.time, hop.id))
+
+    def compare(self, servers: Sequence[Host], now: float) -> Comparison:
+        comparison = Comparison(is_seen=False)
+        cases = {}
+        for connection, (host, posts) in self._deliveries.items():
+            receipts = median_low(post.receipts[connection] for post, _time, _message in posts)
+            _post, time, message = next(entry for entry in posts if entry[0].receipts[connection] == receipts)
+            self.cells[host] = Cell(receipts, time, message)
+            comparison.is_seen = True
+            if receipts > 1:
+                comparison.differing.add(host)
+            if receipts > 1 and len(posts) >= REPEATS_MIN:
+                cases[host] = Case(Key(self.code, (host,)), time, message, {"receipts": str(receipts)})
+        comparison.cases = list(cases.values())
+        return comparison

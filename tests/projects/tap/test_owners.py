@@ -1,0 +1,256 @@
+"""A live capture of programs on loopback: whose each socket is, and the tap's own troubles."""
+
+import socket
+import subprocess
+import sys
+
+import pytest
+
+from coreto.commands.tap_news import TapNews
+from coreto.journal.events import CaptureChanged, Found, HostSeen, Received, RoleEnded, RoleStarted, Sent
+from coreto.projects.tap import live
+from coreto.projects.tap.corrections import Corrections
+from coreto.projects.tap.final_names import with_final_names
+from coreto.projects.tap.formats.schema import Schema
+from coreto.projects.tap.live import LiveTap
+from coreto.projects.tap.message import UNOWNED
+from coreto.projects.tap.processes import OpenSocket, Process, Processes
+from tests.projects.tap.group import ADDRESSES, SERVERS, Group
+from tests.projects.tap.systems import HERE, moved
+from tests.support.captures import BEGAN, System, pcap, tapped
+from tests.support.waiting import wait_until
+
+HEADER_BYTES = 24
+PROGRAMS = sorted(ADDRESSES)
+
+
+class Computer(Processes):
+    """The operating system of a `Group` on loopback. It knows the lasting and the listening sockets."""
+
+    def __init__(self, group, *, has_names=True):
+        super().__init__()
+        self._group = group
+        self._has_names = has_names
+        self._names_by_pid = {}
+        self._pids_by_name = {}
+
+    def _pid(self, name):
+        if name not in self._pids_by_name:
+            self._pids_by_name[name] = len(self._names_by_pid) + 1
+            self._names_by_pid[self._pids_by_name[name]] = name
+        return self._pids_by_name[name]
+
+    def kill(self, name):
+        del self._pids_by_name[name]
+
+    def open_sockets(self):
+        yield OpenSocket((HERE, 5559), None, self._pid("reference"))
+        for name, ends in self._group.lasting_ends.items():
+            if name in SERVERS:
+                yield OpenSocket((HERE, 6000 + int(name[1:])), None, self._pid(name))
+            for end in ends:
+                yield OpenSocket((HERE, end.place[1]), (HERE, end.peer.place[1]), self._pid(name))
+
+    def describe(self, pid):
+        name = self._names_by_pid[pid]
+        script = "server.py" if name in SERVERS else f"{name}.py"
+        return Process(pid, 0.0, ("python", script, *([name] if self._has_names else [])))
+
+    def is_alive(self, process):
+        return process.pid in self._pids_by_name.values()
+
+
+class OtherComputer(Processes):
+    def open_sockets(self):
+        return iter(())
+
+
+class Watching:
+    """A live tap that gets a wire's new packets, moved to loopback, whenever `catch_up` is called."""
+
+    def __init__(self, wire, processes):
+        self.events, self.news, self.lines = [], TapNews(), []
+        self.start_count = 0
+        self.now = BEGAN
+        self._wire, self._read_count = wire, 0
+        self.live = LiveTap(self._new_sink, Schema(), Corrections(), processes)
+        self.live.feed(pcap([]), self.now)
+
+    def _new_sink(self):
+        self.start_count += 1
+        self.events.clear()
+        self.news.start_again()
+        return lambda event: (self.events.append(event), self.news.record(event))
+
+    def catch_up(self, waited=0.0):
+        packets = self._wire.packets[self._read_count :]
+        self._read_count += len(packets)
+        self.now = max(self.now, self._wire.now)
+        self.live.feed(pcap(moved(packets, HERE, HERE, ADDRESSES.values()))[HEADER_BYTES:], self.now, waited)
+        self.lines += self.news.take()
+
+    def idle(self, seconds):
+        for _second in range(seconds):
+            self.now += 1
+            self.live.feed(b"", self.now)
+        self.lines += self.news.take()
+
+    def follow(self, group, seconds):
+        self.catch_up()
+        for _second in range(seconds):
+            group.work(1)
+            self.catch_up()
+        return self
+
+    def of(self, kind):
+        return [event for event in self.events if isinstance(event, kind)]
+
+    def programs(self):
+        return sorted(host.name for host in self.live.tap.hosts() if host.name != UNOWNED)
+
+
+@pytest.fixture
+def watch():
+    started = []
+
+    def start(group, processes=None):
+        started.append(Watching(group.wire, processes or Computer(group)))
+        return started[-1]
+
+    yield start
+    for watching in started:
+        watching.live.finish()
+
+
+@pytest.mark.parametrize("has_names", [True, False], ids=["names in commands", "same commands"])
+def test_each_process_is_one_program_and_nameless_brief_sockets_share_one_box(watch, has_names):
+    group = Group()
+    watching = watch(group, Computer(group, has_names=has_names)).follow(group, 12)
+    assert (watching.programs(), watching.start_count, watching.of(Found)) == (PROGRAMS, 1, [])
+    events = list(with_final_names(lambda: watching.events))
+    assert {event.lane for event in events} == {*PROGRAMS, UNOWNED, "cluster"}
+    assert {event.lane for event in events if isinstance(event, Sent) and event.kind == "list"} == {
+        UNOWNED,
+        "reference",
+    }
+    assert {event.lane for event in events if isinstance(event, Received) and event.topic == "geral"} == {
+        "proxy",
+        "ana",
+        "bia",
+    }
+    assert [event.name for event in watching.of(HostSeen) if event.is_socket] == [UNOWNED]
+    (ranks,) = (row.cells for row in watching.live.tap.summary().table.rows if row.name == "rank")
+    assert {name: cell.value for name, cell in ranks.items()} == group.ranks
+
+
+@pytest.mark.parametrize("has_names", [True, False], ids=["names in commands", "same commands"])
+def test_killed_follower_is_down_at_once_and_comes_back_as_the_same_program(watch, has_names):
+    group = Group()
+    computer = Computer(group, has_names=has_names)
+    watching = watch(group, computer).follow(group, 10)
+    computer.kill("s3")
+    watching.follow(group.kill("s3"), 1)
+    assert [event.name for event in watching.of(RoleEnded)] == ["s3"]
+    watching.follow(group, 7).follow(group.start("s3"), 18)
+    assert (watching.programs(), [event.name for event in watching.of(RoleStarted)]) == (PROGRAMS, ["s3"])
+    gone = "s3 closed all its connections and never reconnected, while the others kept running."
+    assert [line for line in watching.lines if "s3" in line] == [gone, f"No longer true: {gone}"]
+
+
+def test_process_without_any_connection_is_down_although_no_packet_follows(watch):
+    group = Group()
+    computer = Computer(group)
+    watching = watch(group, computer).follow(group, 2)
+    computer.kill("reference")
+    watching.idle(3)
+    assert [event.name for event in watching.of(RoleEnded)] == ["reference"]
+
+
+def test_capture_from_another_computer_is_surveyed_and_each_finding_is_withdrawn_once(watch):
+    group = Group()
+    watching = watch(group, OtherComputer()).follow(group, 6)
+    watching.follow(group.kill("s3"), 8).follow(group.start("s3"), 6)
+    assert watching.programs() == PROGRAMS
+    assert [line.startswith("No longer true") for line in watching.lines if "s3 closed" in line] == [False, True]
+
+
+def test_copy_of_the_stream_is_given_up_at_its_limit(watch, monkeypatch):
+    monkeypatch.setattr(live, "COPY_BYTES_MAX", 200_000)
+    group = Group()
+    watching = watch(group, OtherComputer()).follow(group, 8)
+    start_count = watching.start_count
+    watching.follow(group.kill("s3").start("s3"), 3)
+    assert (watching.programs(), watching.start_count) == (PROGRAMS, start_count)
+
+
+def test_stalled_pipe_is_reported_and_makes_nothing_overdue(watch):
+    group = Group()
+    watching = watch(group).follow(group, 5)
+    watching.idle(20)
+    group.work(20)
+    watching.follow(group, 2)
+    assert [event.state for event in watching.of(CaptureChanged)] == ["waiting", "reading", "waiting", "reading"]
+    assert watching.of(Found) == []
+
+
+def test_backlog_is_reported_until_it_is_gone(watch):
+    group = Group()
+    watching = watch(group).follow(group, 1)
+    for waited in (3.0, 1.0, 0.1):
+        watching.catch_up(waited)
+    assert [event.state for event in watching.of(CaptureChanged)] == ["waiting", "reading", "behind", "reading"]
+
+
+def test_programs_are_not_silent_after_the_computer_has_slept(watch):
+    group = Group()
+    watching = watch(group).follow(group, 5)
+    group.wire.wait(600)
+    group.request("ana", "s1", op="list_rooms")
+    assert watching.follow(group, 3).of(Found) == []
+
+
+def test_reading_resumes_after_a_lost_packet_with_a_notice_and_no_finding(watch):
+    group = Group()
+    watching = watch(group).follow(group, 3)
+    sent_before = len(group.wire.packets)
+    group.work(1)
+    del group.wire.packets[sent_before]
+    watching.follow(group, 20)
+    sent = {host.name: host.sent for host in watching.live.tap.hosts()}
+    assert sent["ana"] >= 24 * 9 - 9
+    assert ([event.state for event in watching.of(CaptureChanged)].count("lost"), watching.of(Found)) == (1, [])
+
+
+def test_connection_whose_handshake_is_lost_is_read_with_an_unknown_socket_type():
+    system = System().chat(20)
+    (lost,) = [one for one in system.wire.packets if one.source[0] == "10.0.0.11" and b"\x03REP" in one.data]
+    system.wire.packets.remove(lost)
+    summary = tapped(system.wire).summary()
+    (alfa,) = (host for host in summary.hosts if host.address == "10.0.0.11")
+    assert ("?" in alfa.sockets, summary.findings, summary.unread) == (True, [], {"gap": 1})
+
+
+@pytest.mark.parametrize(("name", "is_reported"), [("wpad", False), ("broker", True), ("servidor_2", True)])
+def test_failed_lookup_of_an_unknown_program_counts_only_for_the_name_of_a_role(name, is_reported):
+    system = System()
+    for _again in range(3):
+        system.wire.dns("10.9.0.7", name)
+        system.chat(30)
+    summary = tapped(system.wire).summary()
+    assert [finding.code for finding in summary.findings] == ["unresolved"] * is_reported
+
+
+@pytest.mark.processes
+def test_operating_system_names_the_process_at_each_end_and_reports_its_end():
+    program = "import socket, sys; held = socket.create_connection(('127.0.0.1', int(sys.argv[1]))); input()"
+    with socket.create_server((HERE, 0)) as listener:
+        port = listener.getsockname()[1]
+        with subprocess.Popen([sys.executable, "-c", program, str(port)], stdin=subprocess.PIPE) as child:
+            connection, child_end = listener.accept()
+            processes = Processes()
+            owner = processes.owner(child_end, (HERE, port), 1.0, listens=False)
+            assert (owner.command[-1], processes.local_addresses) == (str(port), {HERE})
+            assert processes.listener((HERE, port)).pid != owner.pid
+            child.communicate(b"\n")
+            connection.close()
+    wait_until(lambda: processes.poll(7.0) or processes.end_times == {owner: 7.0}, "the end of the process")

@@ -1,0 +1,228 @@
+"""The table of programs: each row agrees in a correct system, and a lasting difference becomes a finding."""
+
+import pytest
+
+from coreto.commands.tap_table import table_parts
+from coreto.journal.events import Found, Sent, TableChanged
+from coreto.journal.table_sentences import describe_verdicts
+from coreto.output.render import render
+from coreto.texts import speaking
+from tests.projects.tap.group import Group
+from tests.support.captures import tapped
+
+
+def summary_of(group, sink=None):
+    return tapped(group.wire, names=group.names, sink=sink).summary()
+
+
+def verdicts(summary):
+    return {row.name: row.verdict for row in summary.table.rows}
+
+
+def values(summary, name):
+    (row,) = (row for row in summary.table.rows if row.name == name)
+    return {program: cell and cell.value for program, cell in row.cells.items()}
+
+
+def texts(summary):
+    return [finding.text for finding in summary.findings]
+
+
+def test_correct_system_agrees_in_every_row_and_each_cell_has_its_message():
+    events = []
+    summary = summary_of(Group().work(20), events.append)
+    assert set(verdicts(summary).values()) == {"agree"}
+    assert (summary.findings, summary.table.programs) == ([], ("s1", "s2", "s3", "reference", "ana", "bia"))
+    assert values(summary, "follows") == dict.fromkeys(["s1", "s2", "s3"], "s1")
+    assert values(summary, "rank") == {"s1": 1, "s2": 2, "s3": 3}
+    sent = {event.message: event for event in events if isinstance(event, Sent)}
+    cells = [(row.name, name, cell) for row in summary.table.rows for name, cell in row.cells.items() if cell]
+    assert all(cell.message in sent for _row, _name, cell in cells)
+    assert [sent[cell.message].peer for row, _name, cell in cells if row == "rank"] == ["s1", "s2", "s3"]
+    assert [event.table for event in events if isinstance(event, TableChanged)][-1] == summary.table
+
+
+@pytest.mark.parametrize("victim", ["s1", "s3"])
+def test_kill_and_restart_cause_no_finding_but_the_absence(victim):
+    group, events = Group().work(5), []
+    group.kill(victim).work(10).start(victim).work(20)
+    summary = summary_of(group, events.append)
+    assert {event.finding for event in events if isinstance(event, Found)} == {"gone"}
+    assert (summary.findings, set(verdicts(summary).values())) == ([], {"agree"})
+
+
+def follows_another(group):
+    group.coordinators["s3"] = "s2"
+
+
+def keeps_its_clock(group):
+    group.offsets["s2"] = 7.0
+    group.mistakes.add("no correction")
+
+
+def shares_a_rank(group):
+    group.ranks["s3"] = 2
+    group.ask_reference("s3", "rank")
+
+
+def is_left_out(group):
+    group.unlisted.add("s2")
+
+
+def misses_a_channel(group):
+    group.channels["s1"].add("nova")
+    group.channels["s2"].add("nova")
+
+
+def is_not_copied(group):
+    group.unsubscribe("s3", b"replica")
+
+
+def publishes_twice(group):
+    group.mistakes.add("publishes twice")
+
+
+def refuses(group):
+    group.mistakes.add("s2 refuses")
+
+
+def echoes_the_clock(group):
+    group.mistakes.add("s2 echoes")
+
+
+@pytest.mark.parametrize(
+    ("mistake", "row", "sentence"),
+    [
+        (follows_another, "follows", "The servers disagree on the coordinator: s1 follows s1, but s3 follows s2."),
+        (keeps_its_clock, "clock", "s2's clock is 7 s ahead of s1's, and the two are not converging."),
+        (shares_a_rank, "rank", "s2 and s3 both have rank 2."),
+        (is_left_out, "listed", "s2 is running, but the reference leaves it off its list."),
+        (misses_a_channel, "channels", "s3 does not list the channel “nova”, which s1 has listed for 15 s."),
+        (is_not_copied, "lacks", "Accepted messages that were not seen to reach s3: "),
+        (publishes_twice, "receipts", "ana receives each chat message 2 times."),
+        (refuses, "refused", "s2 keeps refusing messages for “geral”, which s"),
+        (echoes_the_clock, "lamport", "s2's Lamport timestamp dropped"),
+    ],
+)
+def test_lasting_difference_is_a_finding_in_its_own_row(mistake, row, sentence):
+    group = Group().work(3)
+    mistake(group)
+    summary = summary_of(group.work(25))
+    assert [name for name, verdict in verdicts(summary).items() if verdict != "agree"] == [row]
+    assert (verdicts(summary)[row], texts(summary)[0][: len(sentence)]) == ("disagree", sentence)
+
+
+@pytest.mark.parametrize(
+    ("mistake", "row"),
+    [(follows_another, "follows"), (keeps_its_clock, "clock"), (misses_a_channel, "channels"), (refuses, "refused")],
+)
+def test_young_difference_is_shown_without_a_finding(mistake, row):
+    group = Group().work(3)
+    mistake(group)
+    summary = summary_of(group.work(7))
+    assert (verdicts(summary)[row], summary.findings) == ("differ", [])
+
+
+def test_system_that_synchronises_rarely_gets_more_time():
+    group = Group(seconds_between_rounds=8).work(17)
+    keeps_its_clock(group)
+    assert summary_of(group.work(20)).findings == []
+    assert [finding.code for finding in summary_of(group.work(8)).findings] == ["clocks_differ"]
+
+
+def test_finding_is_withdrawn_when_the_programs_agree_but_not_when_they_are_stopped():
+    group = Group().work(3)
+    keeps_its_clock(group)
+    group.work(20)
+    stopped = Group().work(3)
+    keeps_its_clock(stopped)
+    stopped.work(20).kill("s2").work(8)
+    group.mistakes.clear()
+    assert summary_of(group.work(5)).findings == []
+    assert "clocks_differ" in [finding.code for finding in summary_of(stopped).findings]
+
+
+def test_restarted_server_that_never_catches_up_lacks_what_it_missed():
+    group = Group().work(3).kill("s3").work(4)
+    group.mistakes.add("no catching up")
+    summary = summary_of(group.start("s3").work(18))
+    assert values(summary, "lacks") == {"s1": 0, "s2": 0, "s3": group.missed["s3"]}
+    assert [(finding.code, finding.count) for finding in summary.findings] == [("not_copied", group.missed["s3"])]
+
+
+def test_dead_server_that_stays_listed_is_reported_after_the_longest_usual_timeout():
+    group = Group(requests_per_second=2).work(3).kill("s3")
+    group.mistakes.add("no expiry")
+    assert verdicts(summary_of(group.work(40)))["listed"] == "differ"
+    assert "s3 has been down for over 65 s, but the reference still lists it." in texts(summary_of(group.work(30)))
+
+
+@pytest.mark.parametrize(("asks_for_time", "codes"), [(False, ["two_coordinators"]), (True, [])])
+def test_claimants_that_hear_each_other_are_rivals_only_if_neither_turns_to_the_other(asks_for_time, codes):
+    group = Group()
+    group.announce("s2")
+    group.coordinators = (
+        dict.fromkeys(group.coordinators, "s2") if asks_for_time else {"s1": "s1", "s2": "s2", "s3": "s2"}
+    )
+    assert [finding.code for finding in summary_of(group.work(20)).findings] == codes
+
+
+def test_coordinator_that_polls_its_followers_follows_itself():
+    group = Group()
+    group.mistakes.add("polls")
+    summary = summary_of(group.work(20))
+    assert (values(summary, "follows"), summary.findings) == (dict.fromkeys(["s1", "s2", "s3"], "s1"), [])
+
+
+def test_bots_that_repeat_one_text_receive_each_message_once():
+    summary = summary_of(Group(text="oi").work(20))
+    assert (values(summary, "receipts")["ana"], summary.findings) == (1, [])
+
+
+def test_quiet_channel_that_a_bot_has_just_created_is_no_finding():
+    group = Group()
+    group.request("bia", "s1", op="create", room="vazia")
+    group.subscribe("bia", b"vazia", is_new_socket=True)
+    assert summary_of(group.work(12)).findings == []
+
+
+def test_requests_for_the_list_are_no_heartbeats():
+    group = Group()
+    group.mistakes.add("no heartbeats")
+    for _again in range(6):
+        group.ask_reference("s2", "list")
+    summary = summary_of(group.work(5))
+    assert (summary.examined["heartbeats"], summary.findings) == (0, [])
+
+
+def test_server_that_restarts_and_waits_before_it_registers_is_not_silent():
+    group, events = Group().work(5), []
+    group.kill("s3").work(10).connect("s3").work(3).register("s3").work(3)
+    summary_of(group, events.append)
+    assert {event.finding for event in events if isinstance(event, Found)} == {"gone"}
+
+
+def test_summary_names_the_rows_that_were_never_seen():
+    group = Group()
+    group.mistakes.add("no heartbeats")
+    assert describe_verdicts(summary_of(group.work(3)).table)[-1] == "Never seen: listed by the reference."
+
+
+def test_reply_that_only_repeats_the_lamport_timestamp_lags():
+    group = Group().work(3)
+    group.clocks["ana"] += 100
+    group.mistakes.add("s2 echoes")
+    group.request("ana", "s2", op="list_rooms")
+    summary = summary_of(group)
+    assert (values(summary, "lamport")["s2"], [finding.code for finding in summary.findings]) == (1, ["clock_ignored"])
+
+
+@pytest.mark.parametrize("language", ["en", "pt"])
+def test_table_is_split_to_fit_a_narrow_terminal(language):
+    table = summary_of(Group().work(3)).table
+    with speaking(language):
+        parts = list(table_parts(table, 50))
+        lines = [line for part in parts for line in render(part)]
+    assert len(parts) > 1
+    assert max(map(len, lines)) <= 50
+    assert [column.label for part in parts for column in part.columns[1:]] == list(table.programs)
