@@ -38,7 +38,7 @@ def stays_available(facts: Facts) -> Conclusion:
         return too_few_servers()
     if all(_was_always_mute(facts, name, outage) for name in facts.survivors_of(outage)):
         sentence = _("{name} received requests but never replied.", name=name_list(facts.survivors_of(outage)))
-        return question(sentence, needs="P4")
+        return question(sentence, needs="P4", programs=facts.survivors_of(outage))
     if failure := worst([_bots_stop(facts, outage), _stands_still(facts, outage)]):
         return failure
     accepted_calls = [call for call in facts.calls if outage.since < call.time < outage.until and call.is_accepted]
@@ -46,7 +46,11 @@ def stays_available(facts: Facts) -> Conclusion:
         _keeps_getting_replies(facts, bot, outage) or _lost_request_with_server(facts, bot, outage)
         for bot in _active_bots(facts, outage)
     ):
-        return question(_("No bots were still sending when the checker killed {name}.", name=outage.name), needs="P19")
+        return question(
+            _("No bots were still sending when the checker killed {name}.", name=outage.name),
+            needs="P19",
+            programs=[outage.name],
+        )
     if not facts.answered_calls(outage.name, outage.until):
         return _never_rejoins(facts, outage)
     sentence = _("Requests answered while {name} was down: {count}.", name=outage.name, count=len(accepted_calls))
@@ -98,6 +102,7 @@ def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
         first_call.reply,
         fix=fix,
         unless=[failed_call.reply for failed_call in failed_calls if failed_call.reply and not failed_call.outcome],
+        programs=[outage.name],
     )
 
 

@@ -64,7 +64,7 @@ def has_proxy(facts: Facts) -> Conclusion:
         has_required_port = f"{socket} :{required_port}" in facts.hosts[endpoint.host].sockets
         if required_port and endpoint.port != required_port and not has_required_port:
             sentence = _("{name} has {socket} on port {port}.", name=endpoint.host, socket=socket, port=endpoint.port)
-            return wrong(sentence, *facts.subscriptions[:1])
+            return wrong(sentence, *facts.subscriptions[:1], programs=[endpoint.host])
     if len(endpoints) < len(sockets):
         return _without_proxy(facts)
     sentence = ", ".join(f"{socket} {host}:{port}" for socket, (host, port) in endpoints.items()) + "."
@@ -80,7 +80,7 @@ def _without_proxy(facts: Facts) -> Conclusion:
     has_sockets = any("PUB" in socket or "SUB" in socket for host in facts.hosts.values() for socket in host.sockets)
     if (endpoint := facts.endpoint_of("PUB")) and endpoint.host in facts.servers:
         sentence = _("{name} publishes directly to the subscribers, without a proxy.", name=endpoint.host)
-        return wrong(sentence, *facts.deliveries[:1])
+        return wrong(sentence, *facts.deliveries[:1], programs=[endpoint.host])
     if has_sockets:
         return question(
             _("Publishers or subscribers exist, but no proxy with XSUB and XPUB was seen."), needs="P14 P16"
@@ -170,7 +170,7 @@ def _fails_to_publish(facts: Facts, server: str, purpose: str) -> Conclusion | N
         names=server,
         count=len(lost_calls),
     )
-    return wrong(sentence, lost_calls[0].request, lost_calls[0].reply)
+    return wrong(sentence, lost_calls[0].request, lost_calls[0].reply, programs=[server])
 
 
 def _is_in_another_channel(facts: Facts, call: ClientCall) -> bool:
@@ -228,6 +228,7 @@ def _refuses_direct(facts: Facts, messages: list[ClientCall]) -> Conclusion | No
                 refused[0].request,
                 refused[0].reply,
                 fix=_("check the reply to see why the server rejected the request"),
+                programs=[server],
             )
     return None
 
@@ -244,7 +245,11 @@ def subscribes(facts: Facts) -> Conclusion:
 
 def _subscribes_to_itself(facts: Facts, name: str) -> Conclusion:
     if not (user := facts.user_of(name)):
-        return question(_("The checker found no login request from {name} that got a reply.", name=name), needs="P5")
+        return question(
+            _("The checker found no login request from {name} that got a reply.", name=name),
+            needs="P5",
+            programs=[name],
+        )
     subscriptions = [message for message in facts.subscriptions if message.sender == name]
     if matching_subscriptions := [message for message in subscriptions if matches(message.wire.topic, user)]:
         return ok(_("{name} subscribed to {topic}.", name=name, topic=user), matching_subscriptions[0])
@@ -280,8 +285,8 @@ def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
         and not question_about_unknown_roles(facts)
     ):
         sentence = _("{name} sent {count} messages but never subscribed to a channel.", name=name, count=len(posts))
-        return wrong(sentence, *subscriptions[:1], posts[-1].request)
-    return question(_("No subscription from {name} was seen.", name=name), needs="P13 P19")
+        return wrong(sentence, *subscriptions[:1], posts[-1].request, programs=[name])
+    return question(_("No subscription from {name} was seen.", name=name), needs="P13 P19", programs=[name])
 
 
 def creates_channels(facts: Facts) -> Conclusion:
@@ -340,6 +345,7 @@ def _creates_nothing(facts: Facts, name: str, channels_min: int) -> Conclusion |
                 call.reply,
                 *(create_call.request for create_call in create_calls[:1]),
                 unless=_possible_creations(facts, name),
+                programs=[name],
             )
     return None
 
@@ -416,9 +422,13 @@ def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
     lists = facts.calls_of_bot(name, "list", until=calls[-1].time - SILENT_SECONDS) if calls else []
     if not count and any(map(facts.listed_names, lists)) and all(call.reply for call in calls):
         sentence = _("{name} had channels to choose from but never sent a message.", name=name)
-        return wrong(sentence, calls[-1].request, unless=[call.request for call in calls if not call.purpose])
+        return wrong(
+            sentence, calls[-1].request, unless=[call.request for call in calls if not call.purpose], programs=[name]
+        )
     return question(
-        _("{name} sent only {count} messages before the first fault.", name=name, count=count), needs="P4 P8"
+        _("{name} sent only {count} messages before the first fault.", name=name, count=count),
+        needs="P4 P8",
+        programs=[name],
     )
 
 
@@ -432,8 +442,10 @@ def _is_always_refused(facts: Facts, name: str, calls: list[ClientCall]) -> Conc
     is_unlisted = all(call.channel and call.channel not in facts.listed_channels for call in calls)
     if first.is_refused and facts.listed_channels and is_unlisted:
         sentence += " " + _("Its channel, {channel}, does not appear in any list.", channel=first.channel)
-        return wrong(sentence, first.request, first.reply, fix=_("pick the channel from the server's list"))
-    return question(sentence, first.request, first.reply, needs="P4 P8 P14")
+        return wrong(
+            sentence, first.request, first.reply, fix=_("pick the channel from the server's list"), programs=[name]
+        )
+    return question(sentence, first.request, first.reply, needs="P4 P8 P14", programs=[name])
 
 
 def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | None:
@@ -447,11 +459,15 @@ def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | Non
     series = [len(list(run)) for purpose, run in groupby(turns, lambda call: call.purpose) if purpose == "publish"][:-1]
     runs = [len(list(run)) for _channel, run in groupby(calls, lambda call: call.channel)]
     if len(series) >= CASES_MIN and max(series) < burst and len(runs) < CASES_MIN:
-        return question(_("{name} asks for the channels again after {count} messages.", name=name, count=max(series)))
+        return question(
+            _("{name} asks for the channels again after {count} messages.", name=name, count=max(series)),
+            programs=[name],
+        )
     if any(length % burst for length in runs[:-1]) and all(call.is_accepted for call in calls):
         lengths = ", ".join(map(str, runs[:8]))
         return question(
-            _("Messages that {name} sent before each channel change: {lengths}.", name=name, lengths=lengths)
+            _("Messages that {name} sent before each channel change: {lengths}.", name=name, lengths=lengths),
+            programs=[name],
         )
     return None
 
@@ -464,7 +480,7 @@ def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
         return _has_exited(facts, name) if name in facts.exited_containers else _fell_silent(facts, name)
     if not calls[-1].reply and calls[-1].time < min(facts.first_fault_time, facts.now) - SILENT_SECONDS / 2:
         sentence = _("{name} got no reply to a request and never sent another.", name=name)
-        return question(sentence, calls[-1].request, needs="P4")
+        return question(sentence, calls[-1].request, needs="P4", programs=[name])
     return None
 
 
@@ -481,8 +497,8 @@ def _has_exited(facts: Facts, name: str) -> Conclusion | None:
     )
     lines = last_lines(facts, name, entry.time, 3)
     if entry.number or any(says("trouble", log_entry.text) for log_entry in facts.log(name, entry.time + 1)[-3:]):
-        return question(sentence, last_call.request, lines=lines, needs="P8")
-    return wrong(sentence, last_call.request, lines=lines, time=entry.time)
+        return question(sentence, last_call.request, lines=lines, needs="P8", programs=[name])
+    return wrong(sentence, last_call.request, lines=lines, time=entry.time, programs=[name])
 
 
 def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
@@ -512,7 +528,13 @@ def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
             count=len(facts.calls_of_bot(name, "publish")),
             seconds=round(end - last_call.time),
         )
-        return wrong(sentence, last_call.request, last_call.reply, lines=last_lines(facts, name, last_call.time, 3))
+        return wrong(
+            sentence,
+            last_call.request,
+            last_call.reply,
+            lines=last_lines(facts, name, last_call.time, 3),
+            programs=[name],
+        )
     return None
 
 
@@ -531,7 +553,7 @@ def _has_wrong_bursts(facts: Facts, name: str, calls: list[ClientCall], burst: i
         return None
     lengths = ", ".join(str(len(run)) for run in runs[:8])
     sentence = _("Messages that {name} sent before each channel change: {lengths}.", name=name, lengths=lengths)
-    return wrong(sentence, odd_runs[0][-1].request, calls[calls.index(odd_runs[0][-1]) + 1].request)
+    return wrong(sentence, odd_runs[0][-1].request, calls[calls.index(odd_runs[0][-1]) + 1].request, programs=[name])
 
 
 def _has_wrong_pauses(name: str, calls: list[ClientCall], pause: float | None) -> Conclusion | None:
@@ -550,5 +572,11 @@ def _has_wrong_pauses(name: str, calls: list[ClientCall], pause: float | None) -
     if median_pause < PAUSE_SHARE_MIN * pause or shortest_pause > PAUSE_SHARE_MAX * pause:
         sentence = _("{name} sends its messages {seconds} s apart.", name=name, seconds=round(median_pause, 2))
         first, second = pairs[0]
-        return wrong(sentence, first.request, second.request, fix=_("wait for the required time after each message"))
+        return wrong(
+            sentence,
+            first.request,
+            second.request,
+            fix=_("wait for the required time after each message"),
+            programs=[name],
+        )
     return None

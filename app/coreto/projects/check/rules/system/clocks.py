@@ -97,7 +97,7 @@ def increments_clock(facts: Facts) -> Conclusion:
     # 1. A reply repeats the value of its request.
     if echo := echoed_clock(facts):
         sentence = _("{name} echoes each request's clock value without adding 1.", name=echo.later.sender)
-        return wrong(sentence, *echo)
+        return wrong(sentence, *echo, programs=[echo.later.sender])
     # 2. A post repeats the value of the client's request.
     posts = [pair for pair in requests_with_posts(facts) if have_clocks(facts, pair)]
     if violations := _systematic_violations(
@@ -239,10 +239,12 @@ def takes_maximum(facts: Facts) -> Conclusion:
                 names=name_list(untested),
             ),
             needs="P21",
+            programs=untested,
         )
     if untested := _untested_subscribers(facts):
         return question(
-            _("The traffic does not show {names} updating the clock from publications.", names=name_list(untested))
+            _("The traffic does not show {names} updating the clock from publications.", names=name_list(untested)),
+            programs=untested,
         )
     return ok_if_enough([sent for _received, sent in cases], CASES_MIN, needs="P21").skipping(_without_clock(facts))
 
@@ -277,10 +279,11 @@ def _count_of_first_sender(violations: list[MessagePair]) -> int:
 def _wrong_with_examples(sentence: str, violations: list[MessagePair]) -> Conclusion:
     """Return a `wrong` result that cites the first violation, plus one from a different program if there is any."""
     pairs_of_others = [pair for pair in violations if pair.later.sender != violations[0].later.sender]
+    programs = {pair.later.sender for pair in violations}
     if not pairs_of_others:
-        return wrong(sentence, *violations[0])
+        return wrong(sentence, *violations[0], programs=programs)
     sentence += " " + _("The same applies to {names}.", names=name_list(pair.later.sender for pair in pairs_of_others))
-    return wrong(sentence, *violations[0], *pairs_of_others[0])
+    return wrong(sentence, *violations[0], *pairs_of_others[0], programs=programs)
 
 
 def _systematic_violations(

@@ -92,7 +92,9 @@ def _found_in_no_file(facts: Facts, sentence: str, call: ClientCall, *, is_overt
             sentence += " " + _(
                 "But {name} crashed on a request from the checker, possibly before it could save.", name=entry.name
             )
-            return question(sentence, call.request, lines=last_lines(facts, entry.name, entry.time))
+            return question(
+                sentence, call.request, lines=last_lines(facts, entry.name, entry.time), programs=[entry.name]
+            )
     all_scans = disk_scans(facts)
     changed_paths = changed_files(facts)
     is_hidden = any(_may_hide_data(file, changed_paths) for scan in all_scans for file in scan.files)
@@ -183,6 +185,7 @@ def _crashes_at_every_restart(facts: Facts, server: str) -> Conclusion | None:
         lines=last_lines(facts, server, first.time),
         time=first.time,
         fix=_("start the server twice without deleting its files, and read the error"),
+        programs=[server],
     )
 
 
@@ -227,8 +230,10 @@ def _reloads_channels(facts: Facts, rerun: Outage) -> Conclusion | None:
     )
     if facts.may_be_refusal(replies[-1]) or facts.has_other_status(replies[-1]):
         # The reply may only be a refusal, because the restart has ended the user's session.
-        return question(sentence, expected[0].later_list, replies[-1])
-    return wrong(sentence, expected[0].later_list, replies[-1], fix=_("read the file when the server starts"))
+        return question(sentence, expected[0].later_list, replies[-1], programs=[server])
+    return wrong(
+        sentence, expected[0].later_list, replies[-1], fix=_("read the file when the server starts"), programs=[server]
+    )
 
 
 def _files_with_names(facts: Facts, purpose: Purpose) -> Conclusion | list[StoredFile]:
@@ -454,7 +459,11 @@ def _forgot_after_outage(
     can_compare = purpose == "publish" and "replication" in facts.edition.requirements and facts.survivors_of(outage)
     may_keep_only_the_latest = can_compare and not texts_before & texts_on_other_servers
     conclusion = wrong(
-        sentence, lines=_file_lines(facts), time=scans_after[0].time, fix=_("read the file when the server starts")
+        sentence,
+        lines=_file_lines(facts),
+        time=scans_after[0].time,
+        fix=_("read the file when the server starts"),
+        programs=[outage.name],
     )
     return conclusion._replace(result="no verdict") if may_keep_only_the_latest else conclusion
 
@@ -527,7 +536,9 @@ def _has_early_copies(facts: Facts, server: str) -> Conclusion:
     messages = [call for call in expected if call.purpose == "publish"]
     if len(messages) < CASES_MIN or not _mark_count(stored_by(facts, server)):
         sentence = _("Too few of the checker's messages were found in {name}'s files.", name=server)
-        return question(sentence, lines=_file_lines(facts), needs=f"P11 P20 {_needs_of_marks(facts)}")
+        return question(
+            sentence, lines=_file_lines(facts), needs=f"P11 P20 {_needs_of_marks(facts)}", programs=[server]
+        )
     restart = next((outage.until for outage in facts.outages if outage.name == server), NEVER)
     has_waited = any(
         scan.time - expected[-1].time > SETTLE_SECONDS for scan in disk_scans(facts, server, until=restart)
@@ -586,7 +597,7 @@ def _lacks_names(facts: Facts, server: str, missing: list[ClientCall], expected:
         ]
         if unused and set(unused) <= set(missing):
             sentence = _("{name} has the other servers' messages, but none of their {what}.", name=server, what=label)
-            return wrong(sentence, unused[0].request, unused[0].reply, lines=_file_lines(facts))
+            return wrong(sentence, unused[0].request, unused[0].reply, lines=_file_lines(facts), programs=[server])
     return None
 
 
@@ -614,7 +625,7 @@ def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expect
     is_certain = all(scan.is_complete for scan in all_scans) and all_scans[-1].time - missing[-1].time > SETTLE_SECONDS
     have_arrived = len(texts) >= CASES_MIN and not unstored_texts(facts, server, texts, until=facts.first_fault_time)
     if not is_certain or (have_arrived and is_many):
-        return question(sentence, missing[0].request, lines=_file_lines(facts))
+        return question(sentence, missing[0].request, lines=_file_lines(facts), programs=[server])
     return Conclusion(
         "wrong" if is_many else "fragile", sentence, (missing[0].request, missing[0].reply), _file_lines(facts)
     )
@@ -642,7 +653,9 @@ def catches_up(facts: Facts) -> Conclusion:
     is_back = scans_after and facts.answered_calls(victim, restart)
     if len(expected) < CASES_MIN or not is_back:
         sentence = _("Too few of the checker's messages were found in {name}'s files.", name=victim)
-        return question(sentence, lines=_file_lines(facts), needs=f"P31 P20 {_needs_of_marks(facts)}")
+        return question(
+            sentence, lines=_file_lines(facts), needs=f"P31 P20 {_needs_of_marks(facts)}", programs=[victim]
+        )
     if missing := unstored_calls(facts, victim, expected, restart):
         sentence = _(
             "{seconds} s after restarting, {name} is still missing {count} of the {total} messages sent while it was "
@@ -653,7 +666,7 @@ def catches_up(facts: Facts) -> Conclusion:
             total=len(expected),
         )
         if scans_after[-1].time - restart < SETTLE_SECONDS or not _replicated_at_first(facts):
-            return question(sentence, missing[0].request, lines=_file_lines(facts), needs="P31")
+            return question(sentence, missing[0].request, lines=_file_lines(facts), needs="P31", programs=[victim])
         return Conclusion("fragile", sentence, (missing[0].request,), _file_lines(facts))
     return ok(
         _("{name} fetched all {count} messages that were sent while it was down.", name=victim, count=len(expected)),

@@ -105,7 +105,7 @@ def elects(facts: Facts) -> Conclusion:
             "the time.",
             names=name_list(outage.name for outage in outages),
         )
-        return wrong(sentence, time=outages[0].since)
+        return wrong(sentence, time=outages[0].since, programs=(outage.name for outage in outages))
     if not facts.has_publisher:
         return _cannot_announce()
     if (outage := facts.election_outage) is None:
@@ -125,7 +125,7 @@ def elects(facts: Facts) -> Conclusion:
             name=outage.name,
             chosen=winner.server,
         )
-        return wrong(sentence, winner.message)
+        return wrong(sentence, winner.message, programs=[outage.name, winner.server])
     return _judge_successor(facts, outage, winner)
 
 
@@ -152,19 +152,30 @@ def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> 
                 name=outage.name,
                 names=name_list(claimants),
             )
-            return wrong(sentence, *(facts.competing_claims(outage.until)[server] for server in sorted(claimants)[:2]))
-        return question(sentence, winner.message)
+            return wrong(
+                sentence,
+                *(facts.competing_claims(outage.until)[server] for server in sorted(claimants)[:2]),
+                programs=[outage.name, *claimants],
+            )
+        return question(sentence, winner.message, programs=[outage.name, *claimants])
     new_claimants = {claim.server for claim in _self_announcements(facts, outage.since, outage.until)} & claimants
     if len(new_claimants) > 1 and nobody_follows:
         reason = _(
             "But each of these servers announced itself, and none followed another: {names}.",
             names=name_list(new_claimants),
         )
-        return question(f"{sentence} {reason}", winner.message, needs="P27")
+        return question(
+            f"{sentence} {reason}", winner.message, needs="P27", programs=[outage.name, *claimants, *new_claimants]
+        )
     # A sole survivor has nobody to ask, so an election at any other time counts too.
     if not facts.election_calls:
         reason = _("But no election request between the servers was recognised.")
-        return question(f"{sentence} {reason}", winner.message, *facts.unrecognised_peer_messages[-2:])
+        return question(
+            f"{sentence} {reason}",
+            winner.message,
+            *facts.unrecognised_peer_messages[-2:],
+            programs=[outage.name, *claimants],
+        )
     return ok(sentence, winner.message)
 
 
@@ -177,7 +188,9 @@ def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]
         seconds=round(outage.seconds),
     )
     if not _survivors_had_time(facts, outage, OUTAGE_SECONDS) or _may_have_won_silently(facts, outage):
-        return question(sentence, *survivor_messages[-2:], needs="P25 P29")._replace(time=outage.since)
+        return question(sentence, *survivor_messages[-2:], needs="P25 P29", programs=[outage.name])._replace(
+            time=outage.since
+        )
     # Unrecognised messages may hide an election. Election calls may also have produced an unseen winner, unless the
     # servers use time requests, which would have revealed the winner.
     used_to_ask = any(request.time < outage.since for request in facts.time_requests)
@@ -185,7 +198,9 @@ def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]
     answered = [
         message for message in survivor_messages if message in unclear_messages and message.number in facts.replies
     ]
-    return wrong(sentence, *survivor_messages[-2:], time=outage.since, unless=answered)._replace(needs=("P25", "P29"))
+    return wrong(
+        sentence, *survivor_messages[-2:], time=outage.since, unless=answered, programs=[outage.name]
+    )._replace(needs=("P25", "P29"))
 
 
 def _may_have_won_silently(facts: Facts, outage: Outage) -> bool:
@@ -275,14 +290,14 @@ def _no_announcement(facts: Facts, outage: Outage) -> Conclusion:
     is_heard = _was_topic_subscribed(facts)
     if is_heard and successor and outage.until - successor.message.time > QUIET_SECONDS - 1:
         sentence = _("{name} became the coordinator, but nothing was published on 'servers'.", name=successor.server)
-        return wrong(sentence, successor.message, unless=unread)
+        return wrong(sentence, successor.message, unless=unread, programs=[successor.server])
     if facts.announcements and _is_listed_as_alive(facts, outage):
         return question(_("No new coordinator was announced."), *unread[:2], needs="P25 P28")
     # If several survivors have announced before, the silence more likely means that their election failed (P28).
     is_announcing_at_fault = len(facts.survivors_of(outage)) == 1 or not facts.announcements
     if is_heard and is_announcing_at_fault and _survivors_had_time(facts, outage, OUTAGE_SECONDS):
         sentence = _("{name} went down, and no new coordinator was announced on 'servers'.", name=outage.name)
-        return wrong(sentence, time=outage.since, unless=unread)
+        return wrong(sentence, time=outage.since, unless=unread, programs=[outage.name])
     return question(_("No new coordinator was announced."), *unread[:2], needs="P28")
 
 
@@ -312,7 +327,9 @@ def keeps_one_coordinator(facts: Facts) -> Conclusion:
     request_count = facts.edition.numbers.sync_messages or 1
     served_after_restart = facts.answered_calls(outage.name, outage.until, outage.next_fault_time)
     if len(served_after_restart) <= request_count:
-        return question(_("{name} showed too little activity after its restart.", name=outage.name))
+        return question(
+            _("{name} showed too little activity after its restart.", name=outage.name), programs=[outage.name]
+        )
     # Allow the first third of the restarted server's requests for the servers to converge.
     settled_at = served_after_restart[len(served_after_restart) // 3].request.time
     # An announcement sent right after startup is lost only intermittently, so consider every restart.
@@ -405,6 +422,7 @@ def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion 
         return question(
             _("No server replaced {name} as coordinator, so the restart test is inconclusive.", name=outage.name),
             needs="P28 P29",
+            programs=[outage.name],
         )
     return ok(_("After the restart, {name} is the coordinator.", name=coordinator), exchanges[-1], cases=len(exchanges))
 

@@ -17,8 +17,7 @@ The checker infers what a group's messages mean, and can get it wrong. When in d
 
 from __future__ import annotations
 
-import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from coreto.projects.check.rules.rule import PASSED, RESULTS
 from coreto.projects.check.rules.system.catalogue import rules_of
@@ -115,9 +114,7 @@ def _after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conc
     """
     if conclusion.result != "no verdict" or not facts.crashed_containers or conclusion.rows or rule.number == "P1":
         return conclusion
-    is_named = not facts.crashed_containers.isdisjoint(
-        re.findall(r"[\w.-]*\w", " ".join([conclusion.sentence, *conclusion.lines[:1]]))
-    )
+    is_named = not facts.crashed_containers.isdisjoint(conclusion.programs)
     lacks_something = bool(conclusion.needs) or not any(conclusion.messages)
     are_spare_bots = bool(facts.bots.keys() - facts.crashed_containers) and all(
         facts.presumed_role(name) == "client" for name in facts.crashed_containers
@@ -188,7 +185,7 @@ def _unless_after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts, 
     if earlier_conclusion.result == "wrong":
         return earlier_conclusion
     reason = _("But {name} had crashed, which may be the cause.", name=crash.name)
-    return _as_question(conclusion, reason)._replace(needs=["P1"], fix="")
+    return _as_question(conclusion, reason, programs=[crash.name])._replace(needs=["P1"], fix="")
 
 
 def _unless_skipped(conclusion: Conclusion) -> Conclusion:
@@ -204,13 +201,21 @@ def _unless_skipped(conclusion: Conclusion) -> Conclusion:
     others = [entry for entry in conclusion.skipped if not entry.could_change_verdict]
     are_all_programs = all(entry.programs for entry in decisive)
     left_out = frozenset(name for entry in decisive for name in entry.programs if are_all_programs)
-    return _as_question(conclusion, reason, *examples[:EXAMPLES_MAX])._replace(skipped=others, left_out=left_out)
+    programs = [name for entry in decisive for name in entry.programs]
+    conclusion = _as_question(conclusion, reason, *examples[:EXAMPLES_MAX], programs=programs)
+    return conclusion._replace(skipped=others, left_out=left_out)
 
 
-def _as_question(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusion:
+def _as_question(conclusion: Conclusion, reason: str, *messages: Message, programs: Iterable[str] = ()) -> Conclusion:
+    """`programs` are the containers that `reason` is about."""
     evidence = list(dict.fromkeys((*conclusion.messages, *messages)))
     sentence = conclusion.sentence or _("Cases examined: {count}.", count=conclusion.cases)
-    return conclusion._replace(result="no verdict", sentence=f"{sentence} {reason}", messages=evidence)
+    return conclusion._replace(
+        result="no verdict",
+        sentence=f"{sentence} {reason}",
+        messages=evidence,
+        programs=conclusion.programs.union(programs),
+    )
 
 
 def _resting_on_guess(rows: Sequence[MeaningRow], conclusion: Conclusion) -> Conclusion:
@@ -235,6 +240,7 @@ def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
             conclusion,
             _("But {name} stopped responding after a request from the checker.", name=request.receiver),
             request,
+            programs=[request.receiver],
         )
     return conclusion
 
@@ -250,7 +256,10 @@ def _unless_contradicted(rule: SystemRule, conclusion: Conclusion, facts: Facts)
         ):
             cited = [message for message in facts.messages if message.wire.id == finding.message]
             return _as_question(
-                conclusion, _("But the traffic shows a problem: {finding}", finding=finding.text), *cited
+                conclusion,
+                _("But the traffic shows a problem: {finding}", finding=finding.text),
+                *cited,
+                programs=finding.names,
             )
     return conclusion
 
@@ -293,7 +302,7 @@ def _relevant_log_lines(rule: SystemRule, conclusion: Conclusion, facts: Facts) 
     """Return log lines from the containers named in the conclusion, falling back to the containers that the rule
     applies to."""
     containers = [member.name for member in facts.record.members]
-    named_containers = [name for name in containers if name in conclusion.sentence]
+    named_containers = [name for name in containers if name in conclusion.programs]
     containers_with_role = [name for role in rule.about_roles or ["server"] for name in facts.hosts_with_role(role)]
     concerned = named_containers or containers_with_role or containers
     until = min(facts.now, facts.end)
@@ -361,7 +370,8 @@ def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion], facts: 
 def findings_about_group(facts: Facts) -> list[FindingSummary]:
     """Return the tap's findings, excluding those caused by the checker's requests or injected faults.
 
-    Re-election and replication are left to their rules, which know whether the part being checked requires them.
+    Re-election and the table's disagreements are left to their rules, which know whether the part being checked
+    requires them.
     """
     return [
         finding

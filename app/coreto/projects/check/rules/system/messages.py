@@ -188,7 +188,11 @@ def has_envelope(facts: Facts) -> Conclusion:
         data = message.value_of("data")
         sent_service = message.value_of("service")
         if not isinstance(sent_service, str) or not isinstance(data, dict):
-            return wrong(_("{name} sent a message without 'service' and 'data'.", name=message.author), message)
+            return wrong(
+                _("{name} sent a message without 'service' and 'data'.", name=message.author),
+                message,
+                programs=[message.author],
+            )
         if is_request and service and sent_service != service:
             sentence = _(
                 "{name} calls the service '{called}'. The assignment calls it '{service}'.",
@@ -196,7 +200,7 @@ def has_envelope(facts: Facts) -> Conclusion:
                 called=sent_service,
                 service=service,
             )
-            return wrong(sentence, message)
+            return wrong(sentence, message, programs=[message.author])
         missing = [field for field in fields if field not in data]
         # A request needs all its fields. A reply needs one of its fields, unless it is a refusal.
         lacks_all = len(missing) == len(fields)
@@ -204,7 +208,7 @@ def has_envelope(facts: Facts) -> Conclusion:
             sentence = _(
                 "{name} sent '{service}' without '{field}'.", name=message.author, service=service, field=missing[0]
             )
-            return wrong(sentence, message)
+            return wrong(sentence, message, programs=[message.author])
         if service:
             examined.append(message)
     required = [
@@ -354,6 +358,7 @@ def has_timestamps(facts: Facts) -> Conclusion:
                 checker_posts[-1].request,
                 checker_posts[-1].reply,
                 fix=_("get the current time for each message"),
+                programs=[server],
             )
     return _has_frozen_timestamp([message for message in required if message.is_transparent]) or conclusion
 
@@ -404,5 +409,6 @@ def _has_frozen_timestamp(messages: list[Message]) -> Conclusion | None:
                 alike_messages[0],
                 alike_messages[-1],
                 fix=_("get the current time for each message"),
+                programs=[name],
             )
     return None

@@ -55,7 +55,7 @@ def has_ranks(facts: Facts) -> Conclusion:
     for server, rank in facts.ranks.items():
         if (other := owners.setdefault(rank, server)) != server:
             sentence = _("Two servers got rank {rank}: {names}.", rank=rank, names=name_list((server, other)))
-            failures.append(wrong(sentence, replies[other][0], replies[server][0]))
+            failures.append(wrong(sentence, replies[other][0], replies[server][0], programs=(server, other)))
     ranks = ", ".join(f"{server}: {rank}" for server, rank in facts.ranks.items())
     return worst(failures) or ok(
         _("Ranks: {ranks}.", ranks=ranks),
@@ -76,9 +76,10 @@ def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusi
             _("{name} never sent anything to the reference.", name=server),
             facts.answered_calls(server)[0].reply,
             fix=_("have each server request its rank at startup"),
+            programs=[server],
         )
     if not replies:
-        return question(_("The reference did not reply to {name}.", name=server), *requests[:1])
+        return question(_("The reference did not reply to {name}.", name=server), *requests[:1], programs=[server])
     if (
         replies[0].wire.format == "protobuf"
         and len(facts.ranks) == len(facts.servers) - 1
@@ -86,8 +87,10 @@ def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusi
     ):
         return None  # probably rank 0, which Protobuf omits: all other servers have ranks, including rank 1
     if all(reply.is_transparent and not _possible_ranks(facts, reply) for reply in replies):
-        return wrong(_("The reference never sent {name} a rank.", name=server), requests[0], replies[0])
-    return question(_("No rank was recognised for {name}.", name=server), requests[0], replies[0])
+        return wrong(
+            _("The reference never sent {name} a rank.", name=server), requests[0], replies[0], programs=[server]
+        )
+    return question(_("No rank was recognised for {name}.", name=server), requests[0], replies[0], programs=[server])
 
 
 def _possible_ranks(facts: Facts, reply: Message) -> list[Leaf]:
@@ -197,7 +200,7 @@ def _list_after_death(facts: Facts, outage: Outage) -> Conclusion | None:
         leaf.is_listed and (leaf.value is False or says("down", str(leaf.value))) for leaf in outage_lists[-1].leaves
     ):
         return Conclusion("differs", sentence + " " + _("The list marks it as unavailable."), outage_lists[-1:])
-    return wrong(sentence, outage_lists[-1]) if seconds >= LISTED_SECONDS - 5 else None
+    return wrong(sentence, outage_lists[-1], programs=[outage.name]) if seconds >= LISTED_SECONDS - 5 else None
 
 
 def judge_interval(
@@ -230,9 +233,9 @@ def judge_interval(
     if usual_intervals and (count := round(median(gap.requests for gap in usual_intervals))) > required_interval + 1:
         sentence = _("{name} sends this request once every {count} client messages.", name=server, count=count)
         if sum(gap.publications > required_interval + 1 for gap in usual_intervals) >= 2:
-            return wrong(sentence, *messages[1:3], fix=fix)
+            return wrong(sentence, *messages[1:3], fix=fix, programs=[server])
         if any(abs(gap.publications - required_interval) > 1 for gap in usual_intervals):
-            return question(sentence, *messages[1:3])
+            return question(sentence, *messages[1:3], programs=[server])
     if longest > 2 * required_interval + 1:
         sentence = _(
             "{name} does not keep to the required interval: it handled {count} messages without sending this request.",
@@ -296,8 +299,12 @@ def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: flo
             for message in facts.requests_to_reference[server]
             if not facts.purpose(message) and message.time > since
         ]
-        return wrong(sentence, *heartbeats[-1:], served_calls[-1].reply, unless=unread[1:])
-    return question(sentence, *heartbeats[-1:], served_calls[-1].reply) if is_overdue or required_interval else None
+        return wrong(sentence, *heartbeats[-1:], served_calls[-1].reply, unless=unread[1:], programs=[server])
+    return (
+        question(sentence, *heartbeats[-1:], served_calls[-1].reply, programs=[server])
+        if is_overdue or required_interval
+        else None
+    )
 
 
 def _overdue_seconds(facts: Facts, server: str, heartbeats: list[Message]) -> float:

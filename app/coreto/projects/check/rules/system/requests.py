@@ -75,14 +75,16 @@ def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
     answered = facts.answered_calls(server, until=end)
     lines = last_lines(facts, server, first.request.time)
     if not answered:
-        return wrong(_("{name} received requests but never replied.", name=server), first.request, lines=lines)
+        return wrong(
+            _("{name} received requests but never replied.", name=server), first.request, lines=lines, programs=[server]
+        )
     sentence = _("Requests that {name} never answered: {count}.", name=server, count=len(ignored))
     has_stopped = answered[-1].request.time < first.request.time < end - SETTLE_SECONDS
     ignores_this_kind = len(ignored) > 1 and first.call.purpose not in {
         served_call.call.purpose for served_call in answered
     }
     if has_stopped or ignores_this_kind or len(ignored_bot_requests) >= max(CASES_MIN, len(answered) / 3):
-        return wrong(sentence, first.request, lines=lines)
+        return wrong(sentence, first.request, lines=lines, programs=[server])
     return fragile(sentence, first.request, lines=lines) if len(ignored_bot_requests) >= CASES_MIN else None
 
 
@@ -100,12 +102,12 @@ def _unserved_bots(facts: Facts) -> Conclusion | None:
     names = frozenset(request.sender for request in unanswered)
     sentence = _("These bots sent requests but never got a reply: {names}.", names=name_list(names))
     if facts.crashes:  # perhaps of their server, which P1 asks about
-        return question(sentence, unanswered[0], needs="P1")
+        return question(sentence, unanswered[0], needs="P1", programs=names)
     heard_by_a_server = {one.call.request.sender for calls in facts.served_calls.values() for one in calls}
     if names <= heard_by_a_server:
         return fragile(sentence, unanswered[0])
     fix = _("connect a running server to the address that each bot uses")
-    return wrong(sentence, unanswered[0], fix=fix)._replace(left_out=names)
+    return wrong(sentence, unanswered[0], fix=fix, programs=names)._replace(left_out=names)
 
 
 def _reply_never_arrives(facts: Facts) -> Conclusion | None:
@@ -122,7 +124,11 @@ def _reply_never_arrives(facts: Facts) -> Conclusion | None:
                     name=served_call.call.request.sender,
                 )
                 return wrong(
-                    sentence, served_call.request, served_call.reply, fix=_("forward every reply with all its frames")
+                    sentence,
+                    served_call.request,
+                    served_call.reply,
+                    fix=_("forward every reply with all its frames"),
+                    programs=[server, served_call.call.request.sender],
                 )
     return None
 
@@ -138,23 +144,34 @@ def _judge_login(facts: Facts, bot: str) -> Conclusion | None:
     logins = facts.calls_of_bot(bot, "login")
     if not logins and len(calls) >= CASES_MIN:
         sentence = _("{name} sent {count} requests but never logged in.", name=bot, count=len(calls))
-        return wrong(sentence, calls[0].request, unless=[call.request for call in calls if not call.purpose])
+        return wrong(
+            sentence, calls[0].request, unless=[call.request for call in calls if not call.purpose], programs=[bot]
+        )
     if not any(call.reply for call in logins):
         return question(
             _("The checker found no login request from {name} that got a reply.", name=bot),
             calls[0].request,
             needs="P4",
+            programs=[bot],
         )
     first_login = logins[0]
     if earlier_calls := facts.calls_of_bot(bot, "publish", "create", until=first_login.time):
         return wrong(
-            _("{name} used the service before logging in.", name=bot), earlier_calls[0].request, first_login.request
+            _("{name} used the service before logging in.", name=bot),
+            earlier_calls[0].request,
+            first_login.request,
+            programs=[bot],
         )
     if any(call.is_accepted for call in logins):
         return None
     later_calls = [call for call in calls if call.time > first_login.time and call.is_accepted]
     if len(logins) > 1 or not first_login.is_refused or not later_calls:
-        return question(_("No successful login was seen for {name}.", name=bot), logins[-1].request, logins[-1].reply)
+        return question(
+            _("No successful login was seen for {name}.", name=bot),
+            logins[-1].request,
+            logins[-1].reply,
+            programs=[bot],
+        )
     sentence = _("{name}'s login was rejected, but it carried on without retrying.", name=bot)
     # The edition with fixed names does not say what a client does after an error.
     conclude = differs if facts.has_fixed_names else wrong
@@ -176,7 +193,7 @@ def lists_channels(facts: Facts) -> Conclusion:
                 name=call.channel,
                 server=server,
             )
-            return wrong(sentence, call.request, call.reply, later_list)
+            return wrong(sentence, call.request, call.reply, later_list, programs=[server])
     if facts.creations:
         first = facts.creations[0]
         return ok(

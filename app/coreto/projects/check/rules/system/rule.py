@@ -68,7 +68,8 @@ class Conclusion(NamedTuple):
     """For ok: how many cases were examined."""
     skipped: Sequence[Skipped] = ()
     """Items skipped in this run, in addition to those that the rule never examines."""
-
+    programs: frozenset[str] = frozenset()
+    """For wrong or no verdict: the containers that the sentence is about."""
     left_out: frozenset[str] = frozenset()
     """The programs that took no part in the chat, if the rule would pass without them."""
 
@@ -92,8 +93,9 @@ def wrong(
     time: float | None = None,
     fix: str = "",
     unless: Sequence[Message] = (),
+    programs: Iterable[str] = (),
 ) -> Conclusion:
-    return Conclusion("wrong", sentence, messages, lines, time, fix=fix, unless=unless)
+    return Conclusion("wrong", sentence, messages, lines, time, fix=fix, unless=unless, programs=frozenset(programs))
 
 
 def fragile(sentence: str, *messages: Message | None, lines: Sequence[str] = (), fix: str = "") -> Conclusion:
@@ -104,9 +106,11 @@ def differs(sentence: str, *messages: Message | None, fix: str = "") -> Conclusi
     return Conclusion("differs", sentence, messages, fix=fix)
 
 
-def question(sentence: str, *messages: Message | None, lines: Sequence[str] = (), needs: str = "") -> Conclusion:
+def question(
+    sentence: str, *messages: Message | None, lines: Sequence[str] = (), needs: str = "", programs: Iterable[str] = ()
+) -> Conclusion:
     """Return "no verdict". `needs` lists the rules whose failure would explain it, such as "P4 P8"."""
-    return Conclusion("no verdict", sentence, messages, lines, needs=needs.split())
+    return Conclusion("no verdict", sentence, messages, lines, needs=needs.split(), programs=frozenset(programs))
 
 
 def too_few_servers() -> Conclusion:
@@ -165,4 +169,5 @@ def question_about_unknown_roles(facts: Facts) -> Conclusion | None:
         ),
         lines=lines,
         needs="P1" if crashed.intersection(silent) else "",
+        programs=silent,
     )

@@ -50,7 +50,7 @@ def _judge_publications(facts: Facts, printout: Printout) -> Conclusion:
     if len(missing) >= max(CASES_MIN, MISSING_SHARE * (len(in_log) + len(missing))):
         if not in_log and _prints_for_others(facts, name):
             sentence = _("{name} prints other bots' messages, but none of the checker's.", name=name)
-            return question(sentence, missing[0], lines=lines_around(facts, name, missing[0].time))
+            return question(sentence, missing[0], lines=lines_around(facts, name, missing[0].time), programs=[name])
         sentence = _(
             "{name} received {total} of the checker's messages, and printed {count}.",
             name=name,
@@ -59,7 +59,9 @@ def _judge_publications(facts: Facts, printout: Printout) -> Conclusion:
         )
         return _not_printed(facts, printout, sentence)
     if not in_log:
-        return question(_("Too few of the checker's messages reached {name}.", name=name), needs="P13 P14 P16")
+        return question(
+            _("Too few of the checker's messages reached {name}.", name=name), needs="P13 P14 P16", programs=[name]
+        )
     return _prints_incompletely(facts, printout) or ok(
         _("{name} printed {count} of the checker's messages.", name=name, count=len(in_log)),
         in_log[0],
@@ -72,10 +74,14 @@ def _not_printed(facts: Facts, printout: Printout, sentence: str) -> Conclusion:
     log lines."""
     lines = lines_around(facts, printout.name, printout.missing[0].time)
     if not printed_messages.has_complete_log(facts, printout.name):
-        return question(sentence + " " + _("But it printed so much that some lines were dropped."), printout.missing[0])
+        return question(
+            sentence + " " + _("But it printed so much that some lines were dropped."),
+            printout.missing[0],
+            programs=[printout.name],
+        )
     if not any(entry.time > printout.missing[0].time for entry in facts.log(printout.name)):
         sentence += " " + _("It printed nothing more; its output may be stuck in a buffer.")
-        return wrong(sentence, printout.missing[0], lines=lines)
+        return wrong(sentence, printout.missing[0], lines=lines, programs=[printout.name])
     return wrong(sentence, printout.missing[0], lines=lines, fix=_("print these messages too, with all their fields"))
 
 
@@ -117,6 +123,7 @@ def _prints_incompletely(facts: Facts, printout: Printout) -> Conclusion | None:
         printout.in_log[0],
         lines=[f"{printout.name} | {example}"],
         fix=_("also print {what}", what=missing_part),
+        programs=[printout.name],
     )
 
 

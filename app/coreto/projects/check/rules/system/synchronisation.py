@@ -99,7 +99,9 @@ def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conc
     if not involved:
         is_left_out = all(server not in (request.author, request.receiver) for request in facts.time_requests)
         failure = _works_without_asking(facts, server, span[0], is_certain=is_left_out)
-        return failure or question(_("No clock synchronisation was seen for {names}.", names=server), requests[0])
+        return failure or question(
+            _("No clock synchronisation was seen for {names}.", names=server), requests[0], programs=[server]
+        )
     sent_requests = [request for request in involved if request.author == server]
     if server == coordinator or not sent_requests:  # the coordinator may poll, as in Berkeley's algorithm
         return None
@@ -137,11 +139,12 @@ def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain
         "{name} answered {count} requests without asking the coordinator for the time.", name=server, count=count
     )
     if not is_certain:
-        return question(sentence, served_calls[-1].reply)
+        return question(sentence, served_calls[-1].reply, programs=[server])
     return wrong(
         sentence,
         served_calls[-1].reply,
         unless=[message for message in _recurring_unread(facts) if message.author == server],
+        programs=[server],
     )
 
 
