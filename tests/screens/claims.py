@@ -193,7 +193,7 @@ def _claims_to_coordinate(truth, subject):
 # The counts.
 
 
-@claim(r"It can survive losing any (one|\d+) of them")
+@claim(r"It (?:can survive losing|keeps a majority if) any (one|\d+) of (?:them|its)")
 def _has_spares(truth, _subject, count):
     return survives(truth, 1 if count == "one" else int(count))
 

@@ -13,8 +13,8 @@
       const limit =
         box === document.documentElement ? new DOMRect(0, 0, innerWidth, innerHeight) : box.getBoundingClientRect();
       const beyond = Math.max(limit.left - left, right - limit.right, limit.top - top, bottom - limit.bottom);
-      // Long texts and lists scroll; the picture and the card's frame must fit.
-      const mayScroll = box.matches(".lesson-text, .chat-messages, .transit");
+      // Long texts and lists scroll, and a message trims its buttons' touch areas. The picture and the card must fit.
+      const mayScroll = box.matches(".lesson-text, .chat-messages, .chat-said, .transit");
       if (beyond > SLACK && !mayScroll)
         found.push(`${nameOf(control)} is ${Math.round(beyond)} px outside ${box.className}`);
       [left, right] = [Math.max(left, limit.left), Math.min(right, limit.right)];

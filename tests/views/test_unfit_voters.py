@@ -39,6 +39,12 @@ def ranked_view(**told):
         ({"coordinator": "s2", "handicaps": SLOW_S3}, f"s3 has a higher rank, but {REASON}", True),
         ({"handicaps": SLOW_S3}, f"s3 is still the coordinator, but {REASON}", True),
         ({"handicaps": SLOW_S3}, "The chat works slowly.", True),
+        ({"handicaps": SLOW_S3}, "It keeps a majority if any 1 of its 3 servers should fail.", True),
+        (
+            {"handicaps": {"s1": {"cause": "disk", "seconds": 0.252, "best_seconds": 0.28}}},
+            "s1 is unfit: its disk is slow (252 ms/write).",
+            True,
+        ),
         ({"handicaps": {"s1": {"cause": "majority"}}}, "s1 is unfit: it cannot reach a majority.", True),
         (
             {"coordinator": "s2", "handover_delay": 20.0},

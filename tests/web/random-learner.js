@@ -90,7 +90,7 @@ class World {
   /** As web/teaching/classroom.py. */
   present({ wanted }) {
     const lesson = lessons.find(({ name }) => name === wanted.lesson);
-    if (lesson !== this.run?.lesson) this.run = lesson && { lesson, began: this.record(), cards: [] };
+    if (lesson !== this.run?.lesson) this.run = lesson && { lesson, began: this.record(), cards: [], revealed: [] };
     this.shown = null;
     if (lesson) {
       const [{ cards, began }, { card }] = [this.run, wanted];
@@ -98,9 +98,16 @@ class World {
       if (wanted.acted || wanted.voting === "reopen") cards.length = card;
       if (wanted.cast || !wanted.is_answered) cards[card] = { is_answered: false, surprises: [], ...wanted };
       const results = cards.filter((one) => one.is_answered);
-      this.shown = { ...cards[card], began, results, texts: { en: lesson.cards[card] } };
+      const { revealed } = this.run;
+      this.shown = { ...cards[card], began, results, revealed, step: 0, texts: { en: lesson.cards[card] } };
     } else if (!this.isDisturbed) assert.deepEqual(this.cluster, [], "the cluster is left broken");
     this.player.lesson = lesson;
+    this.player.follow(this.shown);
+  }
+
+  adjust({ wanted }) {
+    this.shown = { ...this.shown, ...wanted };
+    this.run.revealed = this.shown.revealed;
     this.player.follow(this.shown);
   }
 
@@ -165,7 +172,7 @@ class World {
       act(this.player.card ? "advance" : this.player.ending === "summary" ? "onward" : "back");
     }
     for (const input of ["startOver", "enter", "onward"]) act(input, "solution");
-    assert(this.shown.is_solved && this.player.notes.attempt.isSolved, "the model solution is refused");
+    assert(this.shown.is_solved && this.player.phase === "ending", "the model solution is refused");
     act("leave");
     assert.equal(this.shown, null);
   }

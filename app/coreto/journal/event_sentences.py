@@ -26,6 +26,13 @@ UNFIT_REASONS = {
     "proxy": N_("it cannot reach the proxy"),
 }
 """For `FitnessChanged.handicap`."""
+_UNFIT_REASONS_ALONE = {
+    "disk": N_("its disk is slow ({time}/write)"),
+    "processor": N_("it is low on CPU ({time}/write)"),
+    "links": N_("its links are slow ({time}/write)"),
+}
+"""Without the time elsewhere. If every majority needs a slow voter, writes are as slow with any coordinator."""
+_CLEARLY_SLOWER_FACTOR = 1.5
 ROLE_REASONS = {
     "handover": N_("the coordinator hands over"),
     "unopposed": N_("it won the pre-vote"),
@@ -131,6 +138,8 @@ def describe_unfit_reason(cause: str, seconds: float, best_seconds: float) -> st
     if cause not in UNFIT_REASONS:
         return cause
     time, best = (f"{max(measured * 1000, 1):.0f} ms" for measured in (seconds, best_seconds))
+    if cause in _UNFIT_REASONS_ALONE and seconds < best_seconds * _CLEARLY_SLOWER_FACTOR:
+        return _(_UNFIT_REASONS_ALONE[cause], time=time)
     return _(UNFIT_REASONS[cause], time=time, best=best)
 
 

@@ -102,7 +102,7 @@ def test_only_the_teacher_can_present_and_phones_see_the_answer_only_after_votin
         post("/present", "teach", lesson="failover", card=1, is_answered=True)
         assert json.loads(vote("b", 1).body) == {"error": "closed"}
         assert (news("watch")["card"]["votes"], news("chat")["poll"]["answer"]) == ([0, 1, 1], 1)
-        post("/present", "teach", lesson="failover", card=1, is_answered=True, is_one_each=True)
+        post("/present/adjust", "teach", is_one_each=True)
         assert (news("watch")["card"]["votes"], news("watch")["card"]["most_from_one"]) == ([0, 0, 1], 2)
         assert site.ask("/votes?lesson=failover&lang=pt", right="watch").status == 403
         rows = site.ask("/votes?lesson=failover&lang=pt").body.decode("utf-8-sig").split("\r\n")

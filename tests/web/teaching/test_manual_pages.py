@@ -110,7 +110,7 @@ def test_every_link_and_picture_works_offline_on_a_phone(site, browser):
             waiting += sorted({link.url for link in links} - set(waiting))
     assert [link for link in links if link.fragment and unquote(link.fragment) not in anchors_by_page[link.url]] == []
     assert {f"{top}docs/{name}" for name in PAGES if re.fullmatch(r"(en|pt)/.*\.md", name)} <= set(anchors_by_page)
-    assert f"{top}docs/protocol/starters/server.mjs" in waiting
+    assert f"{top}docs/protocol/starters/server.mjs?lang=en" in waiting
     assert [request for request in requests if not request.startswith(f"http://{site.host}/")] == []
     assert errors == []
 
@@ -128,7 +128,7 @@ def test_source_file_is_a_page_with_a_way_back_and_can_be_saved(site, browser):
         page = context.new_page()
         page.goto(f"http://{site.host}/manual/docs/protocol/starters")
         page.get_by_role("link", name="server.mjs").click()
-        page.wait_for_url("**/server.mjs")
+        page.wait_for_url("**/server.mjs?lang=en")
         assert page.locator(".source").text_content() == source.decode()
         assert page.evaluate(READ_PAGE)["overflow"] == 0
         with page.expect_download() as download:
@@ -232,3 +232,22 @@ def test_phone_reads_the_manual_but_no_plans_or_solutions(site):
 def test_renderer_is_imported_only_when_a_page_is_opened():
     imports = "import sys, coreto.web.teaching.classroom, coreto.web.server.server"
     subprocess.run([sys.executable, "-c", f"{imports}; assert 'markdown_it' not in sys.modules"], check=True)
+
+
+def test_manual_leads_to_the_design_pages_and_back_in_the_readers_language(browser, site):
+    with browser.new_context(locale="pt") as context:
+        opener = context.new_page()
+        opener.goto(f"http://{site.host}/manual/docs/pt/glossary.md")
+        with context.expect_page() as opened:
+            opener.evaluate(
+                "Object.assign(document.createElement('a'), { href: 'README.md', target: '_blank' }).click()"
+            )
+        page = opened.value
+        page.get_by_role("link", name="arquitetura").click()
+        page.wait_for_url("**/design/architecture.md*")
+        assert "/docs/pt/README.md" in page.get_attribute("nav a", "href")
+        assert page.locator("main a[href*='/docs/en/']").count() == 0
+        page.click("nav button")
+        page.wait_for_url("**/pt/README.md")
+        with page.expect_event("close"):
+            page.evaluate("setTimeout(() => document.querySelector('nav button').click())")

@@ -68,6 +68,26 @@ def test_puzzle_keeps_its_state_across_undo_reload_and_language_change(browser, 
         assert accessibility_problems(page) == []
 
 
+def test_watched_solution_never_counts_and_browser_history_keeps_the_moves(browser, shown):
+    puzzle = puzzles()["pizza-twice"]
+    with tab(browser, shown.address, reduced_motion="reduce") as page:
+        marks = []
+        page.on("request", lambda request: request.url.endswith("/solved") and marks.append(request.post_data))
+        open_puzzle(page, puzzle.name)
+        make_moves(page, puzzle.solution[:-1])
+        page.go_back()
+        expect(page.locator(".puzzle")).to_have_count(0)
+        page.go_forward()
+        wait_for_move(page, len(puzzle.solution) - 1)
+
+        press(page, "r", "h", "h", "p")
+        expect(page.locator(".puzzle-won")).to_be_visible()
+        press(page, "u")
+        page.click(f'[data-move="{puzzle.solution[-1]}"]')
+        expect(page.locator(".puzzle-won h2")).to_have_text("That is how it breaks.")
+        assert marks == []
+
+
 def test_key_press_renders_immediately_while_cluster_updates_wait_for_a_frame(browser, shown):
     with tab(browser, shown.address) as page:
         open_puzzle(page, "pizza-twice")

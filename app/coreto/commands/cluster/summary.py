@@ -67,6 +67,12 @@ def _describe_stop(state: ClusterState) -> str:
 
 
 def _describe_spares(state: ClusterState) -> str:
+    if state.spare_count and state.works_slowly:  # that line names no servers for "them" to refer to
+        return _(
+            "It keeps a majority if any {spares} of its {total} {servers} should fail.",
+            spares=state.spare_count,
+            **_counts(state),
+        )
     if state.spare_count:
         return plural(
             state.spare_count,

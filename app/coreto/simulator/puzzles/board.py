@@ -77,13 +77,15 @@ class ServerState(msgspec.Struct, frozen=True):
 class Note(msgspec.Struct, frozen=True):
     """Something that a move caused, such as `Note("on_disk", "s2", "pizza")`.
 
-    `kind` selects the web interface's sentence. `name` is a server or the client, and `about` is a text, an epoch or
-    another detail.
+    `kind` selects the web interface's sentence. `name` is a server or the client, and `about` is a text or another
+    detail. A note about an epoch has its number and its `owner` instead.
     """
 
     kind: str
     name: str = ""
     about: str = ""
+    epoch: int = 0
+    owner: str = ""
 
 
 class Harm(msgspec.Struct, frozen=True):

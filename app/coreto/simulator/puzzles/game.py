@@ -160,11 +160,10 @@ class PuzzleGame:
 
 def _notes_on_changes(old: ServerState, new: ServerState) -> Iterator[Note]:
     is_running = "down" not in (old.role, new.role)
-    epoch_name = f"{new.epoch}.{new.owner}"
     if is_running and new.role != old.role:
-        yield Note(new.role, new.name, epoch_name)
+        yield Note(new.role, new.name, epoch=new.epoch, owner=new.owner)
     elif (new.epoch, new.owner) > (old.epoch, old.owner):
-        yield Note("promised", new.name, epoch_name)
+        yield Note("promised", new.name, epoch=new.epoch, owner=new.owner)
     for tile in old.log:
         if tile.text and tile not in new.log:
             yield Note("replaced" if is_running else "forgotten", new.name, tile.text)

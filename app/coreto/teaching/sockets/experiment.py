@@ -35,6 +35,8 @@ class Row(msgspec.Struct, frozen=True):
     kind: str
     path: tuple[str, ...]
     text: str
+    request_id: str = ""
+    """For a request: its id, if it has one."""
 
 
 class Program(msgspec.Struct):
@@ -102,9 +104,9 @@ class Experiment(ABC):
             socket.connect(f"inproc://{connect}")
         return socket
 
-    def _row(self, kind: str, *path: str, text: str = "") -> None:
+    def _row(self, kind: str, *path: str, text: str = "", request_id: str = "") -> None:
         """Add a line to the diagram."""
-        self.trace.rows.append(Row(self._move, kind, path, text))
+        self.trace.rows.append(Row(self._move, kind, path, text, request_id))
 
     def _seen(self, name: str, kind: str) -> list[str]:
         """Return the list in `Program.seen` of this program and kind, for the caller to change."""

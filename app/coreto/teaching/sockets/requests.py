@@ -77,7 +77,7 @@ class Requests(Experiment):
             if text.encode() in raw:
                 self._seen(name, "readable").append(text)
             label = f"{text} id={data['id']}" if "id" in data else text
-            self._row("request", data["user"], *self._via, name, text=label)
+            self._row("request", data["user"], *self._via, name, text=label, request_id=data.get("id", ""))
             # A server saves a repeated request only once, but can recognise it only if it has an id.
             if (name, raw) in self._saved_requests:
                 self._row("repeated", name, text=data["id"])

@@ -4,4 +4,8 @@ import { applyTheme } from "./base/preferences.js";
 
 applyTheme();
 // The web interface opens these pages in a new tab, so from the first one the way back is to close it.
-document.querySelector("nav button")?.addEventListener("click", () => (history.length > 1 ? history.back() : close()));
+// Following a link makes the history longer for good, so the first page notes on its first load that it is the first.
+if (history.state === null) history.replaceState({ isFirst: history.length === 1 }, "");
+document
+  .querySelector("nav button")
+  ?.addEventListener("click", () => (history.state?.isFirst ? close() : history.back()));

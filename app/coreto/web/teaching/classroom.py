@@ -3,7 +3,7 @@
 A lesson is a sequence of *cards*. A card may ask the class for a prediction, and may have an *action*: lines that write
 messages, or break or repair the cluster. The teacher's browser runs the lesson (`files/model/lesson-player.js`), and
 posts each `CardState`. This module keeps these states, and puts the servers' names into the cards. It sends the current
-card to the screens, and its question to the phones.
+card to the screens, and its question to the phones. All of them only draw what they get, so they agree after a reload.
 
 Votes stay in this process and never go through the log, because the cluster may lose its majority during a lesson. For
 the same reason a voter needs no login: a phone votes under a random name of its own.
@@ -48,6 +48,8 @@ UPLOAD_BYTES_MAX = 200_000
 """Maximum size of a request that carries a lesson: a file just above its own limit, in Base64."""
 PRESENT_BYTES_MAX = 100_000
 """Maximum size of a request that names the servers of a large class several times."""
+STEPS_MAX = 10_000
+"""Maximum steps of a card, and answers on a worksheet: more than a lesson file has room for."""
 Index = Annotated[int, msgspec.Meta(ge=0)]
 
 
@@ -91,8 +93,6 @@ class CardState(msgspec.Struct, frozen=True):
     """A card's vote closes before its experiment starts, and stays closed unless the experiment is tried again."""
     outcomes: tuple[MessageOutcome, ...] = ()
     """The messages that the action sent. Without these and without `cast`, an answered card keeps those that it had."""
-    is_one_each: bool = False
-    """Whether only one vote from each address counts."""
     cast: dict[str, tuple[str, ...]] = {}
     """The servers for each placeholder of the card, such as `{"coordinator": ("s3",)}` (see `teaching.lesson_roles`).
     Without any, the card stays as it was when it was last shown."""
@@ -115,6 +115,14 @@ class CardState(msgspec.Struct, frozen=True):
     condition: Condition = msgspec.field(default_factory=Condition)
 
 
+class Adjustment(msgspec.Struct, frozen=True):
+    """A request to change how the current page is shown. `_Presentation` explains the fields; None changes nothing."""
+
+    step: Annotated[int, msgspec.Meta(ge=0, le=STEPS_MAX)] | None = None
+    revealed: Annotated[tuple[Index, ...], msgspec.Meta(max_length=STEPS_MAX)] | None = None
+    is_one_each: bool | None = None
+
+
 class FitRequest(msgspec.Struct):
     """A request to check a lesson against the cluster, as the web interface sees it."""
 
@@ -124,12 +132,17 @@ class FitRequest(msgspec.Struct):
     lang: Language
 
 
-class Vote(msgspec.Struct):
-    """A student's prediction for a lesson card. A later vote by the same voter replaces it."""
+class Voter(msgspec.Struct):
+    """A phone, and the card that it shows."""
 
     round: str
     """The `round` of the poll that the phone shows, so that a late vote does not count for the next card."""
     voter: Annotated[str, msgspec.Meta(min_length=16, max_length=64)]
+
+
+class Vote(Voter):
+    """A student's prediction for a lesson card. A later vote by the same voter replaces it."""
+
     choice: Index
 
 
@@ -143,19 +156,59 @@ class Upload(msgspec.Struct):
 
 
 class _Presentation:
-    """One presentation of a lesson. It keeps the lesson as it was at the start, even if its file changes."""
+    """One presentation of a lesson. While it is shown, it keeps its version of the lesson's file."""
 
     def __init__(self, lesson_by_language: dict[str, Lesson]) -> None:
         self.name = secrets.token_hex(4)
-        self.lesson_by_language = lesson_by_language
-        self.lesson_without_answers = {lang: _without_answers(lesson) for lang, lesson in lesson_by_language.items()}
+        self.use_version(lesson_by_language)
         self.votes: defaultdict[int, Votes] = defaultdict(Votes)
         self.began_at = time.time()
         self.card_states: dict[int, CardState] = {}
         """The latest state of each card."""
+        self.step = 0
+        """The step of the current card, from 1; 0 before the first."""
+        self.revealed: tuple[int, ...] = ()
+        """The worksheet's questions whose answers are shown, in the order in which they were revealed."""
+        self.is_one_each = False
+        """Whether only one vote from each address counts."""
+        self._page = (0, False)
+        """The card to which `step` belongs, and whether it is answered."""
+
+    def use_version(self, lesson_by_language: dict[str, Lesson]) -> None:
+        self.lesson_by_language = lesson_by_language
+        self.lesson_without_answers = {lang: _without_answers(lesson) for lang, lesson in lesson_by_language.items()}
+
+    def can_continue_with(self, lesson: Lesson) -> bool:
+        """Whether the results and votes so far would mean the same in this version of the lesson's file."""
+        for index, card in enumerate(self.lesson_by_language["en"].cards):
+            has_votes = index in self.votes and self.votes[index].most_from_one > 0
+            is_answered = index in self.card_states and self.card_states[index].is_answered
+            if not has_votes and not is_answered:
+                continue
+            if index >= len(lesson.cards) or _experiment_of(lesson.cards[index]) != _experiment_of(card):
+                return False
+            if has_votes and lesson.cards[index].sentence != card.sentence:
+                return False
+        return True
+
+    def adjust(self, adjustment: Adjustment) -> None:
+        if adjustment.step is not None:
+            self.step = adjustment.step
+        if adjustment.revealed is not None:
+            self.revealed = adjustment.revealed
+        if adjustment.is_one_each is not None:
+            self.is_one_each = adjustment.is_one_each
+
+    def sheet_answers(self, lang: str) -> list[str]:
+        """Return the worksheet's answers, with an empty string for each that is still hidden."""
+        sheet = self.lesson_by_language[lang].sheet
+        return [answer if index in self.revealed else "" for index, (_question, answer) in enumerate(sheet)]
 
     def update_card(self, state: CardState) -> CardState:
         """Store and return the state of a card, with what a request leaves out taken from its earlier state."""
+        if (state.card, state.is_answered) != self._page:
+            self._page = state.card, state.is_answered
+            self.step = 0
         previous_state = self.card_states.get(state.card, state)
         if state.is_answered and not state.cast:
             state = replace(
@@ -245,11 +298,13 @@ class Classroom(ServerPart):
         yield Route("GET", "/cards", "watch", self._list_lessons)
         yield Route("POST", "/cards", "teach", self._upload_lesson, UPLOAD_BYTES_MAX)
         yield Route("POST", "/present", "teach", self._show_card, PRESENT_BYTES_MAX)
+        yield Route("POST", "/present/adjust", "teach", self._adjust, PRESENT_BYTES_MAX)
         yield Route("POST", "/cards/fit", "teach", self._check_fit, PRESENT_BYTES_MAX)
         yield Route("GET", "/cards/now", "watch", _current_time)
         yield Route("GET", "/code", None, _source_code)
         yield Route("GET", "/plan/{lang}/{name}", None, self._plan_page)
         yield Route("POST", "/vote", "chat", self._vote)
+        yield Route("POST", "/vote/mine", "chat", self._own_vote)
         yield Route("GET", "/votes", "teach", self._votes_table)
         yield Route("POST", "/solved", "teach", self._mark_puzzle_solved)
 
@@ -298,9 +353,11 @@ class Classroom(ServerPart):
             "notes": {plan.lesson.name: plan.notes for plan in own_plans},
             "plan_key": self._plan_key,
         }
+        own_lessons = {plan.lesson.name: plan.lesson for plan in own_plans}
         answer["presented"] = {
             name: [index for index, state in presentation.card_states.items() if state.is_answered]
             for name, presentation in self._presentations.items()
+            if name not in own_lessons or presentation.can_continue_with(own_lessons[name])
         }
         answer["progress"] = await asyncio.to_thread(self._progress.read)
         answer["user"] = await asyncio.to_thread(FileMemory(self._folder.with_name(PEOPLE)).current)
@@ -360,9 +417,21 @@ class Classroom(ServerPart):
         own_plan = next((plan for plan in own_plans if plan.lesson.name == name), None)
         return {} if own_plan is None else dict.fromkeys(LANGUAGES, own_plan)
 
-    def _start_presentation(self, name: str) -> _Presentation | None:
-        plans = self._plans(name)
-        return _Presentation({lang: plan.lesson for lang, plan in plans.items()}) if plans else None
+    async def _presentation_for(self, state: CardState) -> _Presentation | None:
+        """Starting a lesson and continuing it both read its file again."""
+        earlier = self._presentations.get(state.lesson)
+        if state.lesson == self._current.lesson and not state.is_continued:
+            return earlier
+        plans = await asyncio.to_thread(self._plans, state.lesson)
+        if not plans:
+            return None
+        lesson_by_language = {lang: plan.lesson for lang, plan in plans.items()}
+        if not state.is_continued:
+            return _Presentation(lesson_by_language)
+        if earlier is None or not earlier.can_continue_with(lesson_by_language["en"]):
+            return None
+        earlier.use_version(lesson_by_language)
+        return earlier
 
     async def _check_fit(self, call: RouteCall) -> Answer:
         return {"obstacles": await asyncio.to_thread(self._obstacles, call.body(FitRequest))}
@@ -378,11 +447,7 @@ class Classroom(ServerPart):
     async def _show_card(self, call: RouteCall) -> Answer:
         state = call.body(CardState)
         if state.lesson:
-            presentation: _Presentation | None
-            if state.lesson == self._current.lesson or state.is_continued:
-                presentation = self._presentations.get(state.lesson)
-            else:
-                presentation = await asyncio.to_thread(self._start_presentation, state.lesson)
+            presentation = await self._presentation_for(state)
             if presentation is None or state.card > presentation.card_count:
                 raise StatusError(400)
             self._presentations[state.lesson] = presentation
@@ -394,6 +459,20 @@ class Classroom(ServerPart):
             save_position = partial(self._progress.note, is_finished=state.is_finished, is_solved=state.is_solved)
             await asyncio.to_thread(save_position, state.lesson, Position(state.card, state.ending))
         return {"card": screen}
+
+    async def _adjust(self, call: RouteCall) -> Answer:
+        adjustment = call.body(Adjustment)
+        if self._current.lesson:
+            self._presentations[self._current.lesson].adjust(adjustment)
+            self._publish()
+        return {"card": self._projector_data}
+
+    async def _own_vote(self, call: RouteCall) -> Answer:
+        """Return a phone's vote on the current card, or None."""
+        asked = call.body(Voter)
+        if self._phone_poll is None or self._phone_poll["round"] != asked.round:
+            return {"choice": None}
+        return {"choice": self._presentations[self._current.lesson].votes[self._current.card].choice_of(asked.voter)}
 
     async def _vote(self, call: RouteCall) -> Answer:
         vote = call.body(Vote)
@@ -445,12 +524,17 @@ class Classroom(ServerPart):
         earlier_states = [
             presentation.card_states[number] for number in range(index) if number in presentation.card_states
         ]
+        has_poll = card is not None and bool(card.choices) and not current.is_replayed
+        challenges = {} if card else {lang: presentation.challenge(index, lang) for lang in LANGUAGES}
         self._projector_data = {
             **asdict(current),
+            "step": presentation.step,
+            "revealed": presentation.revealed,
+            "is_one_each": presentation.is_one_each,
+            "is_voting_open": has_poll and not votes.is_closed,
             "texts": cards,
-            "challenge": {}
-            if card
-            else {lang: presentation.challenge(index, lang) for lang in presentation.lesson_by_language},
+            "challenge": challenges,
+            "sheet_answers": {} if card else {lang: presentation.sheet_answers(lang) for lang in LANGUAGES},
             "vacant": presentation.vacant_roles(index) if card else [],
             "began": presentation.began_at,
             "answered": [number for number, state in presentation.card_states.items() if state.is_answered],
@@ -461,12 +545,14 @@ class Classroom(ServerPart):
             ],
             # The messages that earlier cards have stored.
             "earlier": [outcome for state in earlier_states for outcome in state.outcomes if outcome.index],
-            "votes": votes.counts(len(card.choices) if card else 0, is_one_each=current.is_one_each),
+            "votes": votes.counts(len(card.choices) if card else 0, is_one_each=presentation.is_one_each),
             "most_from_one": votes.most_from_one,
         }
         remote_cards = cards if current.is_answered else {lang: _without_answer(cards[lang]) for lang in cards}
-        self._remote_screen_data = {**self._projector_data, "texts": remote_cards, "challenge": {}}
-        if card and card.choices and not current.is_replayed:
+        if not current.is_solved:
+            challenges = {lang: _without_solution(challenge) for lang, challenge in challenges.items()}
+        self._remote_screen_data = {**self._projector_data, "texts": remote_cards, "challenge": challenges}
+        if card and has_poll:
             self._phone_poll = {
                 "round": f"{presentation.name}.{index}",
                 "texts": {
@@ -509,6 +595,15 @@ def _without_answer(card: Card) -> Card:
     return replace(card, answer=None, result="", why="", reasons=(), steps=(), facts=()) if card.choices else card
 
 
+def _without_solution(challenge: Card | None) -> Card | None:
+    return challenge and replace(challenge, action=(), moves=(), facts=(), explanation=(), result="", why="")
+
+
+def _experiment_of(card: Card) -> tuple[object, ...]:
+    return card.choices, card.answer, card.action, card.moves, card.script
+
+
 def _without_answers(lesson: Lesson) -> Lesson:
     sheet = tuple((question, "") for question, _answer in lesson.sheet)
-    return replace(lesson, cards=tuple(map(_without_answer, lesson.cards)), sheet=sheet, challenge=None)
+    cards = tuple(map(_without_answer, lesson.cards))
+    return replace(lesson, cards=cards, sheet=sheet, challenge=_without_solution(lesson.challenge))

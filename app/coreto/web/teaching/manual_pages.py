@@ -147,6 +147,26 @@ def _add_anchors(tokens: list[Token], *, has_cards: bool) -> None:
         repeats[anchor] += 1
 
 
+def _in_readers_language(target: str, fragment: str, source: str) -> str:
+    """Return the address for a link on the page `source`.
+
+    Design pages and source files exist only in English, so their addresses carry the reader's language. From there, a
+    link to the manual leads to the page in that language.
+    """
+    if posixpath.splitext(target)[1] in PICTURE_TYPES:
+        return quote(target)
+    if not _language_of(target):
+        return f"{quote(target)}?lang={language()}{fragment}"
+    translation = target.replace(f"/{_language_of(target)}/", f"/{language()}/", 1)
+    if translation == target or _language_of(source) or not _file(translation):
+        return quote(target) + fragment
+    return quote(translation)  # its headings have other names
+
+
+def _language_of(path: str) -> str:
+    return next((part for part in path.split("/") if part in LANGUAGES), "")
+
+
 def _with_working_links(tokens: list[Token], path: str, root: str) -> Iterator[Token]:
     """Point links and pictures at our routes. If the program doesn't have the target, show its address as text."""
     missing_target = ""
@@ -167,7 +187,7 @@ def _with_working_links(tokens: list[Token], path: str, root: str) -> Iterator[T
                 token.attrs |= {"class": "external", "title": _("Needs the internet")}
                 yield token
             elif _file(target) or _names_in(target):
-                token.attrs[attribute] = f"{root}manual/{quote(target)}{mark}{anchor}"
+                token.attrs[attribute] = f"{root}manual/{_in_readers_language(target, mark + anchor, path)}"
                 yield token
             elif attribute == "href":
                 missing_target = unquote(link) or "#"

@@ -57,6 +57,9 @@ class Votes:
         self.is_saved = False
         return True
 
+    def choice_of(self, voter: str) -> int | None:
+        return self._votes[voter].choice if voter in self._votes else None
+
     def counts(self, choice_count: int, *, is_one_each: bool) -> list[int]:
         """Return the votes for each choice. With `is_one_each`, only the latest vote from each address counts."""
         votes = list(self._votes.values())

@@ -52,9 +52,10 @@ export async function logIn() {
 /** @param {string} line @returns {Promise<Outcome>} */
 export async function write(line, channel = HOME) {
   const text = line.replace(/^\/\//, "/");
-  await until(isOutcomeCertain);
+  await afterCommand(isOutcomeCertain); // the page may not have heard of the fault just before this line
   const { error, code, index = 0 } = await talk.write(channel, text);
-  talk.outbox.drop((one) => one.state === "failed" && one.text === text); // the card reports it, and the chat need not
+  const failed = talk.unsent.findLast((one) => one.state === "failed" && one.text === text);
+  if (failed) talk.outbox.withdraw(failed); // the card reports it, and the chat need not
   if (index) await until(() => isReported(clusterNow(), index));
   return { text, code: error ? code || "unknown" : "", index, user: talk.user };
 }

@@ -3,7 +3,7 @@
 import { Icon } from "../base/icons.js";
 import { randomName } from "../base/link.js";
 import { recall, remember } from "../base/preferences.js";
-import { html, useState } from "../base/view.js";
+import { html, useEffect, useState } from "../base/view.js";
 import { ballotTexts, letterOf } from "../texts/ballot.js";
 import { language } from "../texts/catalogue.js";
 import { marked } from "./marked.js";
@@ -18,17 +18,20 @@ function voter() {
 export function Ballot({ poll: { round, texts, answer, is_closed: isClosed, is_void: isVoid }, post }) {
   const words = ballotTexts();
   const { question, choices } = texts[language()];
-  const [kept, choice] = recall("vote").split(" ");
-  const [mine, setMine] = useState(kept === round ? Number(choice) : -1);
+  const [mine, setMine] = useState(-1);
   const [state, setState] = useState(/** @type {"" | "sending" | "failed" | "late"} */ (""));
   const [isFolded, setFolded] = useState(false);
+  useEffect(() => {
+    if (!recall("voter")) return; // this browser has never voted
+    // A tap may be faster than the answer.
+    post("vote/mine", { round, voter: voter() }).then(({ choice }) => setMine((tapped) => (tapped < 0 ? (choice ?? -1) : tapped)));
+  }, [round]);
   /** @param {number} wanted */
   const vote = async (wanted) => {
     setState("sending");
     const told = await post("vote", { round, voter: voter(), choice: wanted });
     setState(told.error === "closed" ? "late" : told.error ? "failed" : "");
     if (told.error) return;
-    remember("vote", `${round} ${told.choice}`);
     setMine(told.choice);
   };
   const lateNote = state === "late" && html` <b class="bad">${words.late}</b>`;

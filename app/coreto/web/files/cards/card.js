@@ -1,7 +1,7 @@
 // The parts of a lesson's card.
 
 import { unbroken } from "../base/unbroken.js";
-import { html, useEffect, useState } from "../base/view.js";
+import { html, useEffect } from "../base/view.js";
 import { CardInvitation } from "../chat/register.js";
 import { app, page } from "../frame/app.js";
 import { ballotTexts, letterOf } from "../texts/ballot.js";
@@ -9,7 +9,6 @@ import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
-import { learner, player } from "./learner.js";
 import { marked } from "./marked.js";
 import { cardNow, isInviting, isOpen, isSurprised, mayPresent, mustWait } from "./presenter.js";
 import { presenter, send, showCard } from "./presenter.js";
@@ -22,12 +21,12 @@ const UNREMARKED_VOTES_MAX = 3; // more votes from one address are pointed out
 /** Shows or hides the parts of a tab that the card is not about. */
 export function DetailsButton() {
   const toggle = () => {
-    learner.hasDetails = !learner.hasDetails;
-    if (!learner.hasDetails && cardNow()) showCard();
+    page.hasDetails = !page.hasDetails;
+    if (!page.hasDetails && cardNow()) showCard();
     app.draw();
   };
   const texts = lessonTexts();
-  return html`<button class="lesson-details" onClick=${toggle}>${learner.hasDetails ? texts.fewerDetails : texts.details}</button>`;
+  return html`<button class="lesson-details" onClick=${toggle}>${page.hasDetails ? texts.fewerDetails : texts.details}</button>`;
 }
 
 /** @param {{ card: Card }} props */
@@ -91,21 +90,23 @@ export function Voting({ card, shown }) {
   const count = shown.votes.reduce((sum, votes) => sum + votes, 0);
   const voters = Math.max(count, page.here.phones ?? 0);
   const isVote = card.choices.length > 0;
-  return html`${isInviting() && html`<div class="lesson-invitation">${mayPresent() && html`<${CardInvitation} />`}${isVote && voters > 0 && html`<b role="status">${lessonTexts().voted(count, voters)}</b>`}</div>`}
+  const isClosed = isVote && isOpen() && !shown.is_voting_open;
+  return html`${isClosed && html`<p class="lesson-closed" role="status"><b>${ballotTexts().closed}</b> ${count > 0 && lessonTexts().voted(count, voters)}</p>`}
+    ${isInviting() && html`<div class="lesson-invitation">${mayPresent() && html`<${CardInvitation} />`}${isVote && voters > 0 && html`<b role="status">${lessonTexts().voted(count, voters)}</b>`}</div>`}
     ${!isOpen() && count > 0 && html`<${Tally} card=${card} votes=${shown.votes} />`}
     ${isVote && html`<${AddressWarning} shown=${shown} />`}`;
 }
 
-/** @param {{ lesson: import("./types.js").Lesson }} props */
-export function Sheet({ lesson }) {
-  const [revealed, setRevealed] = useState(/** @type {number[]} */ ([]));
-  const { step } = player.notes; // a clicker shows the answers in order
-  useEffect(() => document.querySelector(`.lesson-sheet li:nth-child(${step})`)?.scrollIntoView(), [step]);
+/** @param {{ lesson: import("./types.js").Lesson, shown: Presented }} props */
+export function Sheet({ lesson, shown }) {
+  const answers = shown.sheet_answers[language()];
+  const latest = shown.revealed.at(-1) ?? -1;
+  useEffect(() => void document.querySelectorAll(".lesson-sheet li")[latest]?.scrollIntoView(), [latest]);
   /** @param {[string, string]} item @param {number} questionIndex */
   const question = ([text, answer], questionIndex) => {
-    const button = html`<button onClick=${() => setRevealed([...revealed, questionIndex])}>${lessonTexts().showAnswer}</button>`;
+    const button = html`<button onClick=${() => send("revealAnswer", questionIndex)}>${lessonTexts().showAnswer}</button>`;
     return html`<li><span class="num">${questionIndex + 1}</span><div><b>${marked(text)}</b>${" "}
-      ${questionIndex < step || revealed.includes(questionIndex) ? html`<p>${marked(answer)}</p>` : answer && mayPresent() && button}</div></li>`;
+      ${answers[questionIndex] ? html`<p>${marked(answers[questionIndex])}</p>` : answer && mayPresent() && button}</div></li>`;
   };
   return html`<ol class="lesson-sheet">${lesson.sheet.map(question)}</ol>`;
 }

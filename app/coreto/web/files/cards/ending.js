@@ -94,7 +94,7 @@ function Challenge({ card }) {
   const texts = learnerTexts();
   const { attempt } = player.notes;
   const task = html`<p class="lesson-task">${marked(card.sentence)}</p>`;
-  if (attempt.isSolved) {
+  if (player.shown?.is_solved) {
     return html`${task}<${TypedLines} /><p class="lesson-verdict right" role="status"><b><${Icon} name="ok" /> ${texts.solved}</b></p><p>${marked(card.result)}</p>`;
   }
   const showsCommands = !page.isLarge && !attempt.objections && !attempt.help && attempt.reply.length < 2;
@@ -102,6 +102,7 @@ function Challenge({ card }) {
     <input aria-label=${texts.line} placeholder=${texts.line} maxlength=${LINE_CHARACTERS_MAX} autocomplete="off" autocapitalize="none" spellcheck=${false} />
     <button disabled=${presenter.isWorking}>${texts.send}</button></form>${!showsCommands && attempt.help < 2 && html`<${TypedLines} />`}`;
   const snippet = card.shown && html`<pre tabindex="0"><code>${card.shown}</code></pre>`;
+  if (!mayPresent()) return html`${task}${snippet}`;
   const sandboxHelp = card.tab.startsWith("lamport") && html`<p class="soft">${texts.howInSandbox}</p>`;
   const takesCommands = card.action.length > 0 || !snippet;
   const controls = card.moves.length ? sandboxHelp : takesCommands && form;
@@ -125,7 +126,7 @@ export function EndingPage({ lesson }) {
     challenge: () => card && html`<${Challenge} card=${card} />`,
     code: () => lesson.code && html`<${Code} code=${lesson.code} />`,
     sheet: () =>
-      html`<${Sheet} lesson=${lesson} />${!lesson.summary.length && html`<${Glossary} lesson=${lesson} />`}
+      html`<${Sheet} lesson=${lesson} shown=${player.shown} />${!lesson.summary.length && html`<${Glossary} lesson=${lesson} />`}
         <${PuzzlesOf} lesson=${lesson.name} /><${ExercisesOf} lesson=${lesson.name} />`,
     onward: () =>
       html`<ul class="lesson-summary">${lesson.onward.map((text) => html`<li>→ <span>${marked(text)}</span></li>`)}</ul>`,

@@ -2,10 +2,11 @@
 
 import { page } from "../frame/app.js";
 import { language } from "../texts/catalogue.js";
-import { isAlone, learner, player } from "./learner.js";
+import { isAlone, learner, player, showsDetails } from "./learner.js";
 import { listing } from "./listing.js";
 import { back, cardNow, challengeNow, send } from "./presenter.js";
 
+const DOUBLE_PRESS_MS = 1500; // a key that comes this soon after a question appears was meant for the card before it
 const LESSON_BUTTONS = ":is(.lesson-card, .lesson-list, .lesson-invite) button";
 
 /** Whether the card waits for a prediction. */
@@ -28,7 +29,7 @@ export const goOn = () => send(isAsking() && !isAlone() ? "advance" : "onward", 
 
 /** Whether a key of the frame would act on a control that the card hides, or replace its picture. @param {string} key */
 function isHidden(key) {
-  if (learner.hasDetails || (player.ending === "challenge" && !challengeNow()?.moves.length)) return false;
+  if (showsDetails() || (player.ending === "challenge" && !challengeNow()?.moves.length)) return false;
   if (/^[a-z]$/.test(key)) return !page.selected && key !== "q" && key !== "f";
   return /^(\d|end)$/.test(key);
 }
@@ -36,22 +37,29 @@ function isHidden(key) {
 /** The choice that a key picks, or -1. The key 3 means the answer "3" before it means the third choice. @param {string} key */
 function choiceFor(key) {
   if (!/^\d$/.test(key)) return [..."abcde"].indexOf(key);
-  if (learner.hasDetails) return -1;
+  if (showsDetails()) return -1;
   const sameNumber = cardNow()?.choices.findIndex((text) => text.replace(/[`*]|\.$/g, "") === key) ?? -1;
   return sameNumber >= 0 ? sameNumber : Number(key) - 1;
 }
 
 /** A clicker sends Page Down and Page Up, or a pair of arrow keys. With the details, ← and → move the timeline. @param {string} key */
 function clickerDirection(key) {
-  if (["pagedown", "arrowdown"].includes(key) || (key === "arrowright" && !learner.hasDetails)) return 1;
-  if (["pageup", "arrowup"].includes(key) || (key === "arrowleft" && !learner.hasDetails)) return -1;
+  if (["pagedown", "arrowdown"].includes(key) || (key === "arrowright" && !showsDetails())) return 1;
+  if (["pageup", "arrowup"].includes(key) || (key === "arrowleft" && !showsDetails())) return -1;
   return 0;
 }
 
-/** With the details, digits and Space belong to the tab. @param {string} key */
+/** Whether a key would reveal the answer to a question that nobody has had time to read. @param {string} key */
+function isTooSoon(key) {
+  const goesOn = key === "n" || key === " " || clickerDirection(key) === 1;
+  if (!goesOn || !isAsking() || player.shown?.votes.some(Boolean)) return false;
+  return performance.now() < learner.pageShownAt + DOUBLE_PRESS_MS;
+}
+
+/** With the details, digits belong to the tab. Space is always the card's, as its button says. @param {string} key */
 export function takeKey(key) {
+  if (isTooSoon(key)) return true;
   if (isAsking() && isAlone() && choiceFor(key) >= 0) send("predict", choiceFor(key));
-  else if (key === " " && learner.hasDetails && page.tab !== "learn") return false;
   else if (key === "n" || key === " ") goOn();
   else if (clickerDirection(key) === 1) send("forward");
   else if (clickerDirection(key) === -1) back();

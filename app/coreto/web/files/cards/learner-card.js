@@ -10,12 +10,13 @@ import { lessonTexts } from "../texts/lessons.js";
 import { Action, DetailsButton, Result, Voting } from "./card.js";
 import { EndingPage } from "./ending.js";
 import { goOn, isAsking, isPrelude } from "./guiding.js";
-import { isAlone, learner, player } from "./learner.js";
+import { isAlone, player, showsDetails } from "./learner.js";
 import { listing, saveVotes } from "./listing.js";
 import { marked } from "./marked.js";
 import { PlanLink } from "./plan-link.js";
 import { advance, back, leave, mayPresent, send, skip } from "./presenter.js";
 import { cardNow, isOpen, isSurprised, lessonNow, mustWait, presenter } from "./presenter.js";
+import { useRoomBesideFooter } from "./room.js";
 
 /** @typedef {import("./types.js").Card} Card */
 /** @typedef {import("./types.js").Presented} Presented */
@@ -41,11 +42,11 @@ function Prediction({ card, mine }) {
 /** @param {{ card: Card, shown: Presented }} props */
 function Answered({ card, shown }) {
   if (isSurprised()) return html`<${Result} card=${card} shown=${shown} />`;
-  if (player.notes.step) {
+  if (player.step) {
     const { answer, choices, steps } = card;
     return html`${answer !== null && html`<p class="lesson-answer ok">${ballotTexts().answer(letterOf(answer))} ${marked(choices[answer])}</p>`}
-      <p class="soft">${learnerTexts().step(player.notes.step, steps.length)}</p>
-      ${isAlone() && html`<p class="lesson-step" role="status">${marked(steps[player.notes.step - 1])}</p>`}`;
+      <p class="soft">${learnerTexts().step(player.step, steps.length)}</p>
+      ${isAlone() && html`<p class="lesson-step" role="status">${marked(steps[player.step - 1])}</p>`}`;
   }
   return html`<${Prediction} card=${card} mine=${player.notes.predictions[shown.card]} /><${Result} card=${card} shown=${shown} />
     ${isAlone() && card.why && html`<p class="lesson-more">${marked(card.why)}</p>`}`;
@@ -65,7 +66,7 @@ function Buttons({ card, isLast }) {
   const maySkip = isSurprised() || mustWait() || (isOpen() && !isAlone());
   const space = html`<kbd>${texts.space}</kbd>`;
   return html`<div class="lesson-buttons">
-    ${player.hasMoreSteps && html`<button class="primary lesson-onward" onClick=${goOn}>${space}${player.notes.step ? aloneTexts.nextStep : aloneTexts.firstStep}</button>`}
+    ${player.hasMoreSteps && html`<button class="primary lesson-onward" onClick=${goOn}>${space}${player.step ? aloneTexts.nextStep : aloneTexts.firstStep}</button>`}
     <button class="lesson-advance ${isMain ? "primary" : ""}" disabled=${mustWait() || isWorking} aria-busy=${isWorking} onClick=${advance}>${isMain && space}${label}</button>
     ${maySkip && html`<button class="lesson-skip" onClick=${skip}>${texts.skip}</button>`}</div>`;
 }
@@ -79,9 +80,9 @@ function Explanation({ card }) {
 
 /** The explanation of a question makes room for its answer. @param {{ card: Card, shown: Presented, isLast: boolean }} props */
 function Body({ card, shown, isLast }) {
-  const showsExplanation = isOpen() || page.tab === "learn" || (!card.choices.length && !player.notes.step);
+  const showsExplanation = isOpen() || page.tab === "learn" || (!card.choices.length && !player.step);
   const showsCode = page.tab === "learn" || (isOpen() && card.before && page.tab !== "sockets"); // that tab has its own
-  return html`<div class="lesson-text" tabindex="0" role="group" aria-labelledby="lesson-question" key=${[shown.card, isOpen(), player.notes.step].join()}>
+  return html`<div class="lesson-text" tabindex="0" role="group" aria-labelledby="lesson-question" key=${[shown.card, isOpen(), player.step].join()}>
       ${isAlone() && showsExplanation && html`<${Explanation} card=${card} />`}
       <h1 id="lesson-question">${marked(card.sentence)}</h1>
       ${card.shown && showsCode && html`<pre tabindex="0"><code>${card.shown}</code></pre>`}
@@ -97,6 +98,7 @@ export function LearnerCard() {
   const lesson = lessonNow();
   const card = cardNow();
   const { shown } = presenter;
+  const ref = useRoomBesideFooter();
   if (!lesson || !shown) return null;
   const isBeside = page.tab !== "learn";
   const lessonNumber = listing.en.findIndex(({ name }) => name === lesson.name) + 1;
@@ -105,11 +107,11 @@ export function LearnerCard() {
   const classNames = [
     isBeside && "beside",
     !isAlone() && "in-class",
-    !learner.hasDetails && "lesson-focus",
+    !showsDetails() && "lesson-focus",
     isOpen() && "open",
     isAsking() && "asking",
     isPrelude() && "prelude",
-    player.notes.step && "stepping",
+    player.step && "stepping",
     player.ending,
   ];
   const body = card
@@ -118,9 +120,9 @@ export function LearnerCard() {
   const hasVotes = !isAlone() && !isBeside && !card && lesson.cards.some(({ choices }) => choices.length);
   const controls = html`${!isAlone() && html`<${PlanLink} name=${lesson.name} card=${shown.card} />`}
     ${hasVotes && html`<button onClick=${() => saveVotes(lesson.name)}>${texts.saveVotes}</button>`}
-    <button disabled=${!(shown.card || player.notes.step) || presenter.isWorking} onClick=${back}>${texts.back}</button>
+    <button disabled=${!(shown.card || player.step) || presenter.isWorking} onClick=${back}>${texts.back}</button>
     <button aria-label=${texts.end} title=${texts.end} onClick=${leave}>✕</button>`;
-  return html`<section class="lesson-card ${classNames.filter(Boolean).join(" ")}" aria-label=${lesson.title} data-card=${shown.card} data-card-tab=${(card ?? lesson.challenge)?.tab}>
+  return html`<section ref=${ref} class="lesson-card ${classNames.filter(Boolean).join(" ")}" aria-label=${lesson.title} data-card=${shown.card} data-card-tab=${(card ?? lesson.challenge)?.tab}>
     <p class="row lesson-top"><span class="soft">${marked(title)}</span><span class="end row">
       ${isBeside && html`<${DetailsButton} />`}
       ${mayPresent() && controls}</span></p>

@@ -6,9 +6,12 @@ import { LessonPlayer } from "../model/lesson-player.js";
 export const player = new LessonPlayer();
 
 export const learner = {
-  /** Whether the tab shows more than the card is about. */
-  hasDetails: false,
+  /** When the page of the lesson last changed, by `performance.now()`. */
+  pageShownAt: 0,
 };
+
+/** Details stays on through a page under Learn, which has no tab beside it. */
+export const showsDetails = () => page.hasDetails && page.tab !== "learn";
 
 /** Whether there is no class: nobody has invited phones. */
 export const isAlone = () => page.right === "teach" && !page.here.phone;

@@ -59,7 +59,10 @@ export const isOpen = () => player.isOpen;
 export const isSurprised = () => player.phase === "surprised";
 
 /** Whether the class needs the code for phones: to vote, or because the lesson begins. */
-export const isInviting = () => !isAlone() && isOpen() && (player.phase === "asking" || !player.shown?.card);
+export function isInviting() {
+  if (isAlone() || !isOpen()) return false;
+  return player.phase === "asking" ? Boolean(player.shown?.is_voting_open) : !player.shown?.card;
+}
 
 /** Whether the card's action must wait. A lesson without roles expects the highest rank to coordinate at its start. */
 export function mustWait() {
@@ -81,9 +84,7 @@ function refresh() {
   const messages = shown && notes.attempt.began ? { earlier: [], outcomes: notes.attempt.messages.slice(-1) } : shown;
   const previous = { ...displayed };
   displayed.messages = JSON.stringify([messages?.earlier, messages?.outcomes]);
-  displayed.picture = shown
-    ? JSON.stringify([notes.began, notes.place, notes.ending, notes.attempt.began, picture])
-    : "";
+  displayed.picture = shown ? JSON.stringify([notes.began, notes.place, picture]) : "";
   page.isGuided = Boolean(shown);
   page.lessonMoments = shown ? [shown, ...shown.results].map(({ moment }) => moment) : [];
   // The learner's terminal may cover the browser, and what she types there counts.
@@ -121,8 +122,8 @@ export function hear(line) {
     const { place, began } = player.notes;
     if (line.card && !player.shown && !player.isBusy) rejoin(line.card);
     player.follow(line.card);
-    if (page.right !== "teach") player.notes.ending = "sheet"; // a screen that only watches cannot turn pages
-    if (player.notes.place !== place) learner.hasDetails = false;
+    if (player.notes.place !== place) learner.pageShownAt = performance.now();
+    if (!line.card) page.hasDetails = false;
     if (player.notes.began !== began) presenter.isPreparing = player.isBusy;
   }
   if (!("lesson" in line)) refresh(); // its card follows
@@ -131,13 +132,17 @@ export function hear(line) {
 /** Coreto has refused a request, or cannot be reached. */
 class RequestError extends Error {}
 
-/** Show a card, and wait until it comes through the stream, in order with the votes. @param {Partial<Presented>} cardState */
-async function present(cardState) {
-  const request = { is_one_each: player.shown?.is_one_each, ...cardState, is_replayed: player.isResuming };
-  const { error, card } = await app.link.post("present", request);
+/** What tells two states of a lesson apart, besides their votes. @param {Presented | null} state */
+function keyOf(state) {
+  if (!state) return "";
+  const { began, card, is_answered, moment, cast, ending, is_solved, step, revealed, is_one_each } = state;
+  return JSON.stringify([began, card, is_answered, moment, cast, ending, is_solved, step, revealed, is_one_each]);
+}
+
+/** Change what is shown, and wait until it comes through the stream, in order with the votes. @param {string} route @param {object} request */
+async function present(route, request) {
+  const { error, card } = await app.link.post(route, request);
   if (error) throw new RequestError(error);
-  const keyOf = (/** @type {Presented | null} */ state) =>
-    JSON.stringify([state?.began, state?.card, state?.is_answered, state?.moment, state?.cast]);
   const hasArrived = () => keyOf(player.shown) === keyOf(card);
   await until(hasArrived);
   if (!hasArrived()) throw new RequestError(""); // another tab has shown another card
@@ -180,7 +185,9 @@ function carryOut(effect) {
     case "recast":
       return recast();
     case "present":
-      return present(effect.wanted);
+      return present("present", { ...effect.wanted, is_replayed: player.isResuming });
+    case "adjust":
+      return present("present/adjust", effect.wanted);
     case "perform":
       return perform(card, /** @type {Presented} */ (player.shown), effect.condition);
     case "prepare":
@@ -212,9 +219,12 @@ export async function send(input, value) {
 export const start = (lesson) => send("start", { lesson });
 
 /** Go on where a lesson was left. A class gets its votes back; for somebody alone, fresh pictures matter more. @param {string} lesson */
-export function resume(lesson) {
+export async function resume(lesson) {
+  await loadLessons(); // the file may have changed, and have fewer cards
+  const count = [...listing.en, ...listing.own].find(({ name }) => name === lesson)?.cards.length ?? 0;
+  const { card = 0, ending = "" } = listing.progress.positions[lesson] ?? {};
   const answered = isAlone() ? undefined : listing.presented[lesson];
-  return send("start", { lesson, ...listing.progress.positions[lesson], answered });
+  return send("start", { lesson, card: ending ? count : Math.min(card, count), ending, answered });
 }
 
 export const advance = () => send("advance");

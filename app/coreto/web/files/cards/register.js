@@ -14,7 +14,7 @@ import { lessonTexts } from "../texts/lessons.js";
 import { Terms } from "./card.js";
 import { ignoreSecondClicks, takeKey } from "./guiding.js";
 import { LearnerCard } from "./learner-card.js";
-import { isAlone, learner, player } from "./learner.js";
+import { isAlone, player } from "./learner.js";
 import { addLesson, listing, loadLessons, saveVotes } from "./listing.js";
 import { marked } from "./marked.js";
 import { PlanLink } from "./plan-link.js";
@@ -115,7 +115,7 @@ addPanel({ name: "held", place: "top", isShown: hasNote, View: HeldNote });
 
 addListener(hear);
 /** The details include the fault keys, and in a lab a student may pull a cable for a card. Both effects must be seen. */
-const staysLive = () => learner.hasDetails || (player.isOpen && hasSeveralMachines(page.state));
+const staysLive = () => page.hasDetails || (player.isOpen && hasSeveralMachines(page.state));
 messageWatchers.push(() => isPresented() && !staysLive() && keepMoment());
 ignoreSecondClicks();
 addKey((key) => isPresented() && mayPresent() && takeKey(key));

@@ -71,6 +71,9 @@ export function showPicture(card) {
   const { kind, step } = player.picture;
   page.cardActed = kind === "result" ? (player.shown?.acted ?? 0) : 0;
   if (!card || kind === "none" || isForgotten()) return showPlain("learn");
+  // The moves in a challenge's sandbox are made in the teacher's tab, so another screen shows only the task.
+  const isInSandbox = kind === "challenge" && ["sockets", "lamport"].includes(tabOf(card));
+  if (isInSandbox && page.right !== "teach") return showPlain("learn");
   if (kind === "question") showQuestion(card);
   else if (kind === "result") showResult(card);
   else showPlain(tabOf(card));

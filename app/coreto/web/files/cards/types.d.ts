@@ -70,7 +70,7 @@ export interface Listing {
   voted: string[];
   /** Who is logged in at the prompt, or "". */
   user: string;
-  /** The answered cards of each lesson that was presented since Coreto started. */
+  /** The answered cards of each lesson that was presented since Coreto started, unless its file has changed too much. */
   presented: Record<string, number[]>;
   /** Where each lesson was left; `lesson` is the one that was shown last. */
   progress: { lesson: string; positions: Record<string, Position>; finished: string[]; solved: string[] };
@@ -98,7 +98,13 @@ export interface Presented {
   texts: Record<string, Card | undefined>;
   /** After the last card, the challenge in each language. */
   challenge: Record<string, Card | null>;
+  /** After the last card, the sheet's answers in each language; "" for those that are still hidden. */
+  sheet_answers: Record<string, string[]>;
   is_solved: boolean;
+  is_voting_open: boolean;
+  /** `_Presentation` in classroom.py explains these. */
+  step: number;
+  revealed: number[];
   /** `CardState` in classroom.py explains these. */
   voting: "" | "close" | "reopen";
   is_continued: boolean;
@@ -140,7 +146,6 @@ export interface Attempt {
   reply: string[];
   /** What the latest check or line has found; null before any. */
   objections: Surprise[] | null;
-  isSolved: boolean;
   /** 1 with the hint, 2 with a solution too. */
   help: number;
 }
@@ -153,6 +158,7 @@ export type Effect =
   | { kind: "cast"; moment: number } // gives the `cast` and the `moment`; 0 is the present
   | { kind: "recast" } // the same, just before an action
   | { kind: "present"; wanted: Partial<Presented> } // ends after the player has followed
+  | { kind: "adjust"; wanted: Partial<Pick<Presented, "step" | "revealed" | "is_one_each">> } // the same
   | { kind: "perform"; condition: Condition } // gives what the card's action has shown
   | { kind: "prepare" } // for a challenge
   | { kind: "enter"; line: string } // gives `messages`, a `reply` or an `error`

@@ -4,9 +4,13 @@ import { html } from "../base/view.js";
 import { faultKeys, roleActions } from "../model/faults.js";
 import { frameTexts } from "../texts/frame.js";
 import { app, change, page, runCommand } from "./app.js";
+import { currentTab } from "./walk.js";
 
 /** Whether this browser may break what it shows, at least after returning to the present. */
 export const isTeacher = () => page.right === "teach" && page.isLive && !page.play && !page.isScript && !page.onlyWatches;
+
+/** A fault key would then break a cluster that is out of sight. */
+const isSandboxShown = () => Boolean(currentTab().isSandbox?.());
 
 export const canBreak = () => isTeacher() && app.player.live;
 
@@ -22,6 +26,7 @@ export async function breakIt(lines) {
 
 /** Handle a fault key, or a key of the open menu; return whether it was one. @param {string} key */
 export function breakByKey(key) {
+  if (isSandboxShown()) return false;
   const role = canBreak() && page.state.roles[page.selected];
   const action = [...(role ? roleActions(page.state, role) : []), ...faultKeys(page.state)].find((one) => one.key === key);
   if (!action || page.right !== "teach") return false;
@@ -30,7 +35,7 @@ export function breakByKey(key) {
 }
 
 export function FaultKeys() {
-  if (!isTeacher()) return null;
+  if (!isTeacher() || isSandboxShown()) return null;
   const words = frameTexts().faults.keys;
   return faultKeys(page.state).map(
     ({ key, name, lines }) => html`<button class="fault-key ${name}" title=${words[name]} disabled=${!canBreak() || !lines.length} onClick=${() => breakIt(lines)}><kbd>${key}</kbd><span>${words[name]}</span></button>`,

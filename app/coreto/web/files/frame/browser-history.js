@@ -2,7 +2,7 @@
 
 import { isAlone, player } from "../cards/learner.js";
 import { back, leave, mayPresent } from "../cards/presenter.js";
-import { closePuzzle, gameNow, openPuzzle } from "../puzzles/game.js";
+import { closePuzzle, gameNow, reopenPuzzle } from "../puzzles/game.js";
 import { page, showTab } from "./app.js";
 
 /** @typedef {{ puzzle: string, card: string, tab: string, depth: number }} Entry What an entry of the browser's history shows. */
@@ -13,8 +13,9 @@ let depth = 0;
 
 /** A card chooses its own tab, so inside a lesson the tab does not count. */
 function currentView() {
-  const { shown, notes } = player;
-  const card = shown && mayPresent() ? [shown.lesson, shown.card, notes.step, player.ending].join() : "";
+  const { shown, step } = player;
+  const card =
+    shown && mayPresent() ? [shown.lesson, shown.card, step, player.ending, shown.revealed.length].join() : "";
   return { puzzle: gameNow()?.name ?? "", card, tab: card ? "" : page.tab };
 }
 
@@ -38,7 +39,7 @@ function returnTo(entry) {
   depth = entry.depth;
   mayAddEntry = false;
   if (entry.puzzle !== view.puzzle) {
-    if (entry.puzzle) openPuzzle(entry.puzzle);
+    if (entry.puzzle) reopenPuzzle(entry.puzzle);
     else closePuzzle();
   } else if (!view.card) showTab(entry.tab || "learn");
   else if (isBackward && entry.card) back();

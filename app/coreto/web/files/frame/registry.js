@@ -20,6 +20,7 @@
  * @property {() => string} [badge]
  * @property {() => View} View
  * @property {() => void} [focusEditor] makes every printable key text instead of a shortcut
+ * @property {() => boolean} [isSandbox] whether it now shows something other than the cluster, so the fault keys are off
  * @property {() => Step[]} [steps] the steps that Space goes through; without any, Space plays and stops
  */
 

@@ -29,11 +29,8 @@ export function withEpochNames(boards) {
     const epochName = rivals.length > 1 ? `${item.epoch}.${item.owner}` : String(item.epoch);
     return { ...item, epochName, hue: item.epoch + HUES_APART * Math.max(0, rivals.indexOf(item.owner ?? "")) };
   };
-  /** A note about an epoch always has its owner, as in `2.s3`. @param {import("../puzzles/types.js").Note} note */
-  const shortened = (note) => {
-    const [, number, owner] = /^(\d+)\.(\w+)$/.exec(note.about) ?? [];
-    return owner ? { ...note, about: named({ epoch: Number(number), owner }).epochName } : note;
-  };
+  /** @param {import("../puzzles/types.js").Note} note */
+  const withEpochName = (note) => (note.owner ? { ...note, about: named(note).epochName } : note);
   const board = boards[boards.length - 1];
   return {
     ...board,
@@ -42,6 +39,6 @@ export function withEpochNames(boards) {
       ...message,
       content: { ...named(message.content), tiles: message.content.tiles.map(named) },
     })),
-    notes: board.notes.map(shortened),
+    notes: board.notes.map(withEpochName),
   };
 }

@@ -4,9 +4,10 @@
 // An input begins a *flow*, a generator that yields one effect at a time and gets its result through `resume`. While a
 // flow runs, only the inputs in `INTERRUPTS` count, so a second press cannot kill a second server.
 //
-// Coreto keeps the card that is shown, and the result of each answered card: its *moment* in the journal, and the
-// *condition* in which it left the cluster. Going back only shows that moment. An attempt first restores the condition
-// that the card before it left, whatever has happened to the cluster since.
+// Coreto keeps the page that is shown, down to its step, so every screen shows the same. It also keeps the result of
+// each answered card: its *moment* in the journal, and the *condition* in which it left the cluster. Going back only
+// shows that moment. An attempt first restores the condition that the card before it left, whatever has happened to the
+// cluster since.
 
 import { HEALTHY } from "./condition.js";
 
@@ -22,18 +23,15 @@ const MESSAGES_KEPT = 50;
 const INTERRUPTS = ["leave", "skip"];
 
 /** @returns {import("../cards/types.js").Attempt} */
-const noAttempt = () => ({ began: 0, messages: [], lines: [], reply: [], objections: null, isSolved: false, help: 0 });
+const noAttempt = () => ({ began: 0, messages: [], lines: [], reply: [], objections: null, help: 0 });
 
 /** What only one browser tab knows of a lesson. @param {number} began identifies the run of the lesson */
 const freshNotes = (began) => ({
   began,
   /** The predicted choice, by the number of the card. @type {Record<number, number>} */
   predictions: {},
-  /** The card to which the following fields belong. */
+  /** The page to which `attempt` belongs. */
   place: "",
-  /** The step of the card, from 1; 0 before the first. */
-  step: 0,
-  ending: /** @type {Ending | ""} */ (""),
   attempt: noAttempt(),
 });
 
@@ -73,9 +71,11 @@ export class LessonPlayer {
   follow(shown) {
     this.shown = shown;
     if (shown?.began !== this.notes.began) this.notes = freshNotes(shown?.began ?? 0);
-    const cardKey = [shown?.card, shown?.is_answered].join();
-    if (cardKey !== this.notes.place)
-      Object.assign(this.notes, { place: cardKey, step: 0, ending: "", attempt: noAttempt() });
+    const began = shown?.ending === "challenge" ? shown.moment : 0;
+    const place = [shown?.card, shown?.is_answered, shown?.ending, began].join();
+    if (place === this.notes.place) return;
+    const help = began ? this.notes.attempt.help : 0; // starting over doesn't take the hint away
+    Object.assign(this.notes, { place, attempt: { ...noAttempt(), began, help } });
   }
 
   /** Return the first effect of an input, if it begins a flow that has any. @param {string} input @param {any} [value] */
@@ -116,11 +116,16 @@ export class LessonPlayer {
     return this.shown?.texts.en;
   }
 
+  /** The step of the card, from 1; 0 before the first. */
+  get step() {
+    return this.shown?.step ?? 0;
+  }
+
   /** @returns {Phase} */
   get phase() {
     const { shown, card } = this;
     if (!shown) return "idle";
-    if (!card) return this.ending === "challenge" && !this.notes.attempt.isSolved ? "trying" : "ending";
+    if (!card) return this.ending === "challenge" && !shown.is_solved ? "trying" : "ending";
     if (shown.surprises.length) return "surprised";
     if (shown.is_answered || !hasTask(card)) return "answered";
     return card.choices.length ? "asking" : "ready";
@@ -131,7 +136,7 @@ export class LessonPlayer {
   }
 
   get hasMoreSteps() {
-    return this.phase === "answered" && this.notes.step < (this.card?.steps.length ?? 0);
+    return this.phase === "answered" && this.step < (this.card?.steps.length ?? 0);
   }
 
   /** The pages after the last card. @returns {Ending[]} */
@@ -144,7 +149,7 @@ export class LessonPlayer {
   get ending() {
     if (this.card || !this.shown) return undefined;
     return (
-      this.endings.find((ending) => ending === this.notes.ending) ??
+      this.endings.find((ending) => ending === this.shown?.ending) ??
       this.endings.find((ending) => ending !== "challenge")
     );
   }
@@ -167,7 +172,7 @@ export class LessonPlayer {
     if (isOpen && this.isActing && card.action.length && followsAction) return { ...live, kind: "cluster" };
     const moment = drawsCluster(card) ? shown.moment : 0;
     if (isOpen) return { kind: "question", moment, step: 0 };
-    return { kind: phase !== "answered" && followsAction ? "cluster" : "result", moment, step: this.notes.step };
+    return { kind: phase !== "answered" && followsAction ? "cluster" : "result", moment, step: this.step };
   }
 }
 
@@ -265,15 +270,15 @@ function* turnTo(player, cardIndex) {
   } else if (cardIndex >= 0) {
     if (card && player.isAlone && needsCluster(card)) yield { kind: "restore", condition: needsOf(player, cardIndex) };
     yield* show(player, lesson, cardIndex, 0);
-    if (!card) yield* reportEnding(player);
+    if (!card && player.ending) yield* showEnding(player, player.ending);
   }
 }
 
-/** Tell Coreto the closing page, which it stores as the lesson's position. @param {LessonPlayer} player @returns {Flow} */
-function* reportEnding(player, isSolved = false) {
+/** @param {LessonPlayer} player @param {Ending} ending @param {Partial<Presented>} changes @returns {Flow} */
+function* showEnding(player, ending, changes = {}) {
   const { lesson, card, moment } = shownBy(player);
-  const closingPage = { ending: player.ending, is_finished: !player.endingAt(1), is_solved: isSolved };
-  yield { kind: "present", wanted: { lesson, card, moment, ...closingPage } };
+  const isLast = ending === player.endings.at(-1);
+  yield { kind: "present", wanted: { lesson, card, moment, ending, is_finished: isLast, ...changes } };
 }
 
 /** @param {LessonPlayer} player @param {number} [choice] @returns {Flow} */
@@ -309,15 +314,17 @@ const nextCard = (player) => turnTo(player, shownBy(player).card + 1);
 
 /** @param {LessonPlayer} player @returns {Flow} */
 function* nextStep(player) {
-  if (player.hasMoreSteps) player.notes.step += 1;
+  if (player.hasMoreSteps) yield { kind: "adjust", wanted: { step: player.step + 1 } };
   else yield* nextCard(player);
 }
 
 /** @param {LessonPlayer} player @returns {Flow} */
 function* back(player) {
   const ending = player.endingAt(-1);
-  const { lesson, card, results } = shownBy(player);
-  if (player.notes.step) player.notes.step -= 1;
+  const { lesson, card, results, revealed } = shownBy(player);
+  const hidesAnswer = player.ending === "sheet" && revealed.length > 0;
+  if (player.step) yield { kind: "adjust", wanted: { step: player.step - 1 } };
+  else if (hidesAnswer) yield { kind: "adjust", wanted: { revealed: revealed.slice(0, -1) } };
   else if (ending) yield* turnToEnding(player, ending);
   else if (player.card || results.length) yield* turnTo(player, card - 1);
   else {
@@ -329,16 +336,10 @@ function* back(player) {
 
 /** A challenge begins and ends with a healthy cluster. @param {LessonPlayer} player @param {Ending} ending @returns {Flow} */
 function* turnToEnding(player, ending) {
-  const { lesson, card } = shownBy(player);
-  const attempt = { ...noAttempt(), help: player.ending === ending ? player.notes.attempt.help : 0 };
   if ([ending, player.ending].includes("challenge")) yield { kind: "restore", condition: HEALTHY };
-  if (ending === "challenge") {
-    yield { kind: "prepare" };
-    yield* show(player, lesson, card, 0);
-    attempt.began = shownBy(player).moment;
-  }
-  Object.assign(player.notes, { ending, attempt, step: 0 });
-  yield* reportEnding(player);
+  if (ending !== "challenge") return yield* showEnding(player, ending);
+  yield { kind: "prepare" };
+  yield* showEnding(player, ending, yield { kind: "cast", moment: 0 });
 }
 
 /** @param {LessonPlayer} player @param {string} [nextLesson] the name of the next lesson @returns {Flow} */
@@ -351,8 +352,14 @@ function* nextEnding(player, nextLesson) {
 /** The sheet's answers are its steps. Like the last slide of a talk, the last page stays. @param {LessonPlayer} player @returns {Flow} */
 function* nextPage(player) {
   const answers = player.ending === "sheet" ? (player.lesson?.sheet ?? []) : [];
-  if (player.notes.step < answers.length) player.notes.step += 1;
+  const hidden = answers.findIndex(([, answer], index) => answer && !shownBy(player).revealed.includes(index));
+  if (hidden >= 0) yield* revealAnswer(player, hidden);
   else if (player.endingAt(1)) yield* nextEnding(player);
+}
+
+/** @param {LessonPlayer} player @param {number} questionIndex of the sheet @returns {Flow} */
+function* revealAnswer(player, questionIndex) {
+  yield { kind: "adjust", wanted: { revealed: [...new Set([...shownBy(player).revealed, questionIndex])] } };
 }
 
 /** @param {LessonPlayer} player @param {string} line @returns {Flow} */
@@ -368,8 +375,8 @@ function* check(player) {
   const { attempt } = player.notes;
   attempt.objections = null;
   const objections = yield { kind: "judge" };
-  if (!objections.length) yield* reportEnding(player, true);
-  Object.assign(attempt, { objections, isSolved: !objections.length });
+  if (!objections.length) yield* showEnding(player, "challenge", { is_solved: true });
+  attempt.objections = objections;
 }
 
 /** The hint, if there is one, and then a solution. @param {LessonPlayer} player */
@@ -380,7 +387,7 @@ function help({ notes: { attempt }, lesson }) {
 
 /** Count every vote, or only one from each address. @param {LessonPlayer} player @returns {Flow} */
 function* toggleOneEach({ shown }) {
-  yield { kind: "present", wanted: { ...shown, is_one_each: !shown?.is_one_each } };
+  yield { kind: "adjust", wanted: { is_one_each: !shown?.is_one_each } };
 }
 
 /** @param {LessonPlayer} player */
@@ -398,7 +405,7 @@ const FLOWS = {
   ready: { ...IN_LESSON, advance: reveal, onward: reveal, forward: reveal, skip: nextCard },
   surprised: { ...IN_LESSON, advance: tryAgain, onward: tryAgain, forward: tryAgain, skip: nextCard },
   answered: { ...IN_LESSON, advance: nextCard, onward: nextStep, forward: nextStep },
-  ending: { ...IN_LESSON, onward: nextEnding, forward: nextPage },
+  ending: { ...IN_LESSON, onward: nextEnding, forward: nextPage, revealAnswer },
   trying: {
     ...IN_LESSON,
     onward: check,

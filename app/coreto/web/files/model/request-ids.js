@@ -12,12 +12,12 @@ function mistakesIn({ rows }) {
   const requests = new Map();
   /** @type {Mistake[]} */
   const reused = [];
-  for (const { kind, path, text } of rows) {
+  for (const { kind, path, text, request_id: requestId } of rows) {
     if (kind === "request") {
       const key = `${path[0]} ${text}`;
       latestRequests.set(path[0], key);
       if (requests.get(key)?.isAnswered) reused.push({ kind: "reused", request: text });
-      else if (/ id=\d+$/.test(text)) requests.set(key, { request: text, isAnswered: false });
+      else if (requestId) requests.set(key, { request: text, isAnswered: false });
     }
     const answered = kind === "reply" && requests.get(latestRequests.get(path.at(-1) ?? "") ?? "");
     if (answered) answered.isAnswered = true;

@@ -38,9 +38,11 @@ function markSolved(name) {
 function show(newGame) {
   clearTimeout(timer);
   game = newGame;
-  keepInTab("puzzle", newGame ? [newGame.name, ...newGame.moves].join() : "");
-  keepInTab("puzzle has rule", newGame?.hasRule ? "yes" : "");
-  keepInTab("puzzle is watched", newGame?.isWatched ? "yes" : "");
+  keepInTab("open puzzle", newGame?.name ?? "");
+  if (newGame?.boards.length) {
+    const { name, moves, hasRule, isWatched } = newGame;
+    keepInTab(`puzzle ${name}`, JSON.stringify({ moves, hasRule, isWatched }));
+  }
   app.draw();
 }
 
@@ -78,10 +80,15 @@ export function openPuzzle(name, moves = [], hasRule = false, isWatched = false)
   advance(newGame, moves, isWatched);
 }
 
+/** Open a puzzle as this tab left it. @param {string} name */
+export function reopenPuzzle(name) {
+  const { moves, hasRule, isWatched } = JSON.parse(keptInTab(`puzzle ${name}`) || "{}");
+  openPuzzle(name, moves, hasRule, isWatched);
+}
+
 export function resumeAfterReload() {
-  const [name, ...moves] = keptInTab("puzzle").split(",");
-  const isWatched = Boolean(keptInTab("puzzle is watched"));
-  if (name && !game) openPuzzle(name, moves, Boolean(keptInTab("puzzle has rule")), isWatched);
+  const name = keptInTab("open puzzle");
+  if (name && !game) reopenPuzzle(name);
 }
 
 export const closePuzzle = () => show(null);
@@ -89,8 +96,8 @@ export const closePuzzle = () => show(null);
 /** A move is ignored while another is under way: it was chosen on a board that is about to change. @param {string} move */
 export async function play(move) {
   if (!game || pendingGame === game) return;
-  const newGame = await advance(game, [...game.moves, move], false);
-  if (newGame?.code) markSolved(newGame.name);
+  const newGame = await advance(game, [...game.moves, move], game.isWatched);
+  if (newGame?.code && !newGame.isWatched) markSolved(newGame.name);
   app.draw();
 }
 
@@ -98,7 +105,8 @@ export async function play(move) {
 export function goBackTo(count) {
   if (!game) return;
   const moves = game.moves.slice(0, count);
-  const newGame = { ...game, ...UNDECIDED, moves, boards: game.boards.slice(0, count + 1) };
+  const isWatched = game.isWatched && count > 0; // until no move of the solution is left on the board
+  const newGame = { ...game, ...UNDECIDED, moves, isWatched, boards: game.boards.slice(0, count + 1) };
   show(newGame);
   // The simulator cannot go back. It plays these moves again while the player thinks.
   timer = setTimeout(() => requestBoards(newGame, moves, count + 1), 150);

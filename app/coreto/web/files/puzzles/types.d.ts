@@ -2,7 +2,7 @@
 
 /** Anything with an epoch. `withEpochNames` (model/epoch-names.js) adds how the epoch is written, and the number of its colour. */
 export type InEpoch = { epoch: number; owner?: string; epochName?: string; hue?: number };
-export type Note = { kind: string; name: string; about: string };
+export type Note = InEpoch & { kind: string; name: string; about: string };
 export type Tile = InEpoch & { index: number; text: string };
 export type Content = InEpoch & { source: string; target: string; kind: string; tiles: Tile[]; text: string };
 export type Travelling = { number: number; slot: number; selector: string; content: Content };

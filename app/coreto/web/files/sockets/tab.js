@@ -54,5 +54,6 @@ addTab({
   order: 55,
   label: () => "Sockets",
   isOffered: () => sandbox.card !== null,
+  isSandbox: () => true,
   View: SocketsTab,
 });

@@ -5,6 +5,7 @@ export interface Row {
   kind: string;
   path: string[];
   text: string;
+  request_id: string;
 }
 
 export interface Program {

@@ -217,6 +217,7 @@ addTab({
   key: "e",
   label: () => electionTexts().tab,
   isOffered: () => page.isLive || page.isScript || servers(app.player.history.newest).some(({ part }) => part),
+  isSandbox: isBullyShown,
   View: ElectionTab,
   steps,
 });

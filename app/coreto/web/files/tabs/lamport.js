@@ -233,4 +233,12 @@ const steps = () =>
         .map((_, index) => ({ time: app.player.at, phase: index + 1 }))
         .slice(-STEPS_MAX);
 
-addTab({ name: "lamport", order: 50, key: "t", label: () => "Lamport", View: LamportTab, steps });
+addTab({
+  name: "lamport",
+  order: 50,
+  key: "t",
+  label: () => "Lamport",
+  isSandbox: () => source() === "sandbox",
+  View: LamportTab,
+  steps,
+});
