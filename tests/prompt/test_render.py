@@ -257,6 +257,9 @@ def test_table_of_one_column_has_no_heading():
         ("one two three four five six seven", ["one two three four ", "  │ five six seven"]),
         ("x" * 50, ["x" * 16, "  │ " + "x" * 16, "  │ " + "x" * 16, "  │ xx"]),
         ("日" * 11, ["日" * 8, "  │ " + "日" * 3]),
+        ("❤️" * 11, ["❤️" * 8, "  │ " + "❤️" * 3]),
+        ("👩‍💻" * 11, ["👩‍💻" * 8, "  │ " + "👩‍💻" * 3]),
+        ("🇧🇷" * 11, ["🇧🇷" * 8, "  │ " + "🇧🇷" * 3]),
         ("short", ["short"]),
     ],
 )

@@ -135,14 +135,20 @@ def _pieces(line: Line, max_columns: int, *, keeps_commands: bool) -> Iterator[F
 
 
 def _split_long_word(word: str, max_columns: int) -> Iterator[str]:
+    if width(word) <= max_columns:
+        yield word
+        return
+    import wcwidth  # slow to load
+
     part = ""
     used_columns = 0
-    for character in word:
-        character_width = width(character)
-        if part and used_columns + character_width > max_columns and character_width:
+    # An emoji may have several characters, whose widths don't add up to its own.
+    for grapheme in wcwidth.iter_graphemes(word):
+        grapheme_width = width(grapheme)
+        if part and used_columns + grapheme_width > max_columns and grapheme_width:
             yield part
             part = ""
             used_columns = 0
-        part += character
-        used_columns += character_width
+        part += grapheme
+        used_columns += grapheme_width
     yield part
