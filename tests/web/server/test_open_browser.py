@@ -1,7 +1,9 @@
 """Coreto starts only a graphical browser, and says so only if it can."""
 
+import os
 import shutil
 import sys
+from http.client import HTTPConnection
 
 import pytest
 
@@ -35,6 +37,33 @@ def test_page_is_said_to_be_open_only_if_a_graphical_browser_starts(display, pro
     assert opened_sentence("open", ADDRESS) == ("open" if opens else f"Open this address in a browser: {ADDRESS}")
     if opens:
         wait_until(lambda: record.exists() and record.read_text().split() == [ADDRESS, "/dev/null"], "the browser")
+
+
+def redirect_of(address):
+    connection = HTTPConnection(address.removeprefix("http://").rstrip("/"), timeout=10)
+    try:
+        connection.request("GET", "/")
+        with connection.getresponse() as response:
+            return response.getheader("Location")
+    finally:
+        connection.close()
+
+
+def test_access_key_reaches_only_our_own_account_and_no_argument_has_it(tmp_path, monkeypatch):
+    record, browser = tmp_path / "record", tmp_path / "browser"
+    browser.write_text(f'#!/bin/sh\necho "$@" >{record}\n')
+    browser.chmod(0o755)
+    monkeypatch.setenv("DISPLAY", ":0")
+    monkeypatch.setenv("BROWSER", str(browser))
+    open_browser(f"{ADDRESS}#k=secret")
+    wait_until(lambda: record.exists() and record.read_text().endswith("\n"), "the browser")
+    address = record.read_text().strip()
+    assert "secret" not in address
+    with monkeypatch.context() as as_other_account:
+        as_other_account.setattr(os, "getuid", lambda: -1)
+        as_other_account.setattr("coreto.web.server.private_redirect._ROOT", -1)
+        assert redirect_of(address) is None
+    assert redirect_of(address) == f"{ADDRESS}#k=secret"
 
 
 @pytest.mark.parametrize("setting", ["{browser}", "'{browser}' %s"])

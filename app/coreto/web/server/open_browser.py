@@ -8,6 +8,8 @@ import shutil
 import subprocess
 import sys
 from contextlib import suppress
+from functools import partial
+from urllib.parse import urlsplit
 
 from coreto.launcher.program.desktop import OPENERS, has_browser
 from coreto.launcher.program.unpacked import system_environment
@@ -19,9 +21,18 @@ def open_browser(address: str) -> None:
     if has_browser():
         import webbrowser  # most starts open no browser
 
-        opener = webbrowser.open if sys.platform in ("win32", "darwin") else _open_detached
-        # Nobody joins it, because it may last as long as the browser. Without a browser, the program goes on.
-        ThreadGroup(lambda failure: sys.stderr.write(f"{failure}\n")).start("browser", lambda: opener(address))
+        # Nobody joins them, because they may last as long as the browser. Without a browser, the program goes on.
+        threads = ThreadGroup(lambda failure: sys.stderr.write(f"{failure}\n"))
+        if sys.platform in ("win32", "darwin"):  # there, other accounts can't see the address
+            threads.start("browser", partial(webbrowser.open, address))
+            return
+        if urlsplit(address).fragment:  # it has an access key
+            from coreto.web.server.private_redirect import PrivateRedirect
+
+            redirect = PrivateRedirect(address)
+            threads.start("browser-redirect", redirect.serve_once)
+            address = redirect.address
+        threads.start("browser", partial(_open_detached, address))
 
 
 def _open_detached(address: str) -> None:
