@@ -14,7 +14,7 @@ import json
 import math
 import threading
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import CancelledError, Future
 from functools import partial
 from typing import Any, TextIO
@@ -37,7 +37,7 @@ from coreto.output.results import Drawing, Facts, Leave, Result, Rows, for_perso
 from coreto.output.tables import screen_reader_lines
 from coreto.prompt.waiting_input import has_waiting_input
 from coreto.texts import _
-from coreto.texts.user_text import bare, script_lines
+from coreto.texts.user_text import bare, is_comment, script_lines
 
 LINE_CHARACTERS_MAX = 100_000
 """Maximum length of a line of input; far more than any command or message may have."""
@@ -111,7 +111,9 @@ class LineMode:
             else:
                 background.repeat("prompt-news", PIPED_SECONDS, self._show_between_lines)
             lines = self._read_lines(prepare_input(source))
-            for line in filter(bare, lines) if session.is_at_terminal else lines_to_execute(lines, is_typed=is_typed):
+            if not session.is_at_terminal:
+                lines = lines_to_execute(lines, is_typed=is_typed, takes_text=lambda: session.is_chatting)
+            for line in filter(bare, lines):
                 if session.is_at_terminal:
                     self._submit_typed(line)
                 else:
@@ -167,7 +169,7 @@ class LineMode:
         self.status = self.status or error.status
 
     def _submit_typed(self, text: str) -> None:
-        if bare(text).split()[0].strip("#"):  # unlike `# comment`, `#include` and `#geral` are text
+        if not is_comment(text):
             decision = self._gate.take(text)
         else:
             decision = Decision(
@@ -293,12 +295,18 @@ def _with_pasted_lines(first_line: str, terminal: TextIO) -> list[str]:
     return lines if is_script(text) else [text]
 
 
-def lines_to_execute(lines: Iterable[str], *, is_typed: bool) -> Iterator[str]:
+def lines_to_execute(lines: Iterable[str], *, is_typed: bool, takes_text: Callable[[], bool] = bool) -> Iterator[str]:
     """Skip blank lines and comments. Lines that aren't typed may have been copied from a manual or a
-    terminal, so also remove code fences and prompt signs such as `ana>`."""
+    terminal, so also remove code fences and prompt signs such as `ana>`.
+
+    `takes_text`: whether a line can be a message now. If not, which is the default, `#word` is a comment too.
+    """
     if not is_typed:
         lines = script_lines(lines)
-    return (line for line in lines if bare(line) and not bare(line).startswith("#"))
+    for line in filter(bare, lines):
+        is_skipped = is_comment(line) if takes_text() else bare(line).startswith("#")
+        if not is_skipped:
+            yield line
 
 
 def write_failure(
