@@ -124,8 +124,10 @@ class FakeChat:
         if message.topic in self.topics:
             self.arrived.append(message)
 
-    def login(self, user):
+    def login(self, user, code=""):
         self._ask()
+        if code:
+            self.codes.keep(user, code)
         if user not in self.people:
             self.people.append(user)
         self.count += 1
@@ -173,6 +175,17 @@ class FakeChat:
         self._ask()
         self.codes.keep(user, code or new_code())
         return self.codes.of(user)
+
+    def unprotect(self, user):
+        self._ask()
+        self.codes.forget(user)
+
+    def has_user(self, user):
+        return user in self.users()
+
+    def withdraw(self, _user):
+        self._ask()
+        return False
 
     def current_cluster(self):
         self._ask()

@@ -90,10 +90,8 @@ def test_multi_channel_subscription_honours_start_positions_and_survives_a_chann
         ana.publish("ana", channel, "old")
     messages = ana.subscribe(channel=[room, other, f" {room}"], after={room: 1})
     ana.publish("ana", other, "new")
-    assert {(message.topic, message.seq) for message in (messages.receive(0), messages.receive(0))} == {
-        (room, 2),
-        (other, 3),
-    }
+    received = [messages.receive(0) for _message in range(4)]
+    assert {(message.topic, message.seq) for message in received} == {(room, 2), (other, 1), (other, 2), (other, 3)}
     ana.change_channel("ana", room, remove=True)
     with pytest.raises(RefusedError, match="was deleted") as caught:
         messages.receive(0)

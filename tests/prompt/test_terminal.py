@@ -610,14 +610,14 @@ def test_ctrl_j_does_not_cut_a_direct_message_in_two(first_line, ana, chat):
 
 
 def test_terminal_that_sends_lf_for_enter_sends_each_line(ana, chat):
-    for text, shown in [("a", "<ana> a"), ("/msg bia b", "bia: b"), ("c", "was not sent"), ("yes", "<ana> c")]:
+    for text, shown in [("a", "<ana> a"), ("/msg bia b", "bia: b"), ("c", "<ana> c")]:
         press_after(ana, text, "\n")
         ana.sees(shown)
     assert stored_texts(chat) == (["b"], ["a", "c"])
 
 
 def test_script_may_end_its_lines_with_cr_or_lf(ana, chat):
-    for keys, shown in [(f"/me a{ENTER}b{ENTER}", "<ana> b"), ("/msg bia c\n", "bia: c"), ("d\ny\ne\n", "<ana> e")]:
+    for keys, shown in [(f"/me a{ENTER}b{ENTER}", "<ana> b"), ("/msg bia c\n", "bia: c"), ("d\ne\n", "<ana> e")]:
         ana.types(keys)
         ana.sees(shown)
     assert stored_texts(chat) == (["c"], ["* ana a", "b", "d", "e"])

@@ -64,20 +64,20 @@ class Window:
 
     def enter(self, name):
         self.try_name(name)
+        self.protect_if_asked()
         self.is_in("# geral")
         return self
 
     def enter_unprotected(self, name):
-        """One machine may protect only ten names."""
         self.page.get_by_role("checkbox", name="Protect my name").uncheck()
         return self.enter(name)
 
-    def enter_unprotected_if_offered(self):
-        """Wait for the answer to `try_name`, and take the way out that is offered at the limit of protected names."""
-        offer = self.page.get_by_role("button", name="Enter without protection")
-        offer.or_(self.page.locator(".chat-heading h1")).wait_for()
-        if offer.is_visible():
-            offer.click()
+    def protect_if_asked(self):
+        """Wait for the answer to `try_name`. If the name exists unprotected, agree to protect it."""
+        agree = self.page.locator(".chat-entrance").get_by_role("button", name="Protect", exact=True)
+        agree.or_(self.page.locator(".chat-heading h1")).wait_for()
+        if agree.is_visible():
+            agree.click()
 
     def try_name(self, name):
         self.page.fill(".chat-entrance [name=user]", name)

@@ -59,9 +59,9 @@ QPP   msg rui oi | yes | dois
 ..P   /jion grupo | /join geral | oi
 ..Q   /jion @bia | /message nobody oi | segredo
 .Q    /message nobody minha nota | foi 3
-DQ    /message bia minha nota | foi 3
-D.Q   /msg Bia minha nota | /who | foi 3
-DQPP  /message bia chego ja | bom dia turma | yes | tudo bem?
+DP    /message bia minha nota | foi 3
+D.P   /msg Bia minha nota | /who | foi 3
+DPP   /message bia chego ja | sim | tudo bem?
 D.P   /message bia chego ja | /join geral | bom dia turma
 .DD   /join @bia | /message Bia minha nota | foi 3
 ..Q   /join @Rui Lima | /message nobody minha nota | foi 3

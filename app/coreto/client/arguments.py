@@ -123,7 +123,8 @@ def names(value: str | Iterable[str]) -> list[str]:
 def start_seqs(after: object, topics: list[str]) -> dict[str, int]:
     """Interpret the argument `after` of `Client.subscribe`: None, one seq, or a dictionary from names to seqs.
 
-    Return the seq after which the subscription begins, by topic. A topic that is left out begins at its end.
+    Return the seq after which the subscription begins, by topic; no seq means from now on. A dictionary has what the
+    program has read so far, so it has read nothing of a topic that is left out.
     """
     if after is None:
         return {}
@@ -141,7 +142,7 @@ def start_seqs(after: object, topics: list[str]) -> dict[str, int]:
     for topic in seqs:
         if topic not in topics:
             raise ArgumentError(_("`after` names {name}, which is not in this subscription.", name=topic))
-    return seqs
+    return dict.fromkeys(topics, 0) | seqs
 
 
 def _seq(value: object) -> int:

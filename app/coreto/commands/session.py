@@ -36,6 +36,7 @@ from coreto.commands.cluster.state import ClusterView
 from coreto.commands.cluster.watcher import ClusterWatcher
 from coreto.commands.errors import ChatError, NotLoggedInError
 from coreto.commands.names.dialogue import NameDialogue
+from coreto.commands.names.saved_codes import SavedCodes
 from coreto.commands.question import Question
 from coreto.core.client.inbox import NO_HISTORY
 from coreto.faults.active import FaultsInForce
@@ -123,6 +124,8 @@ class ChatSession:
         self._progress = ""
         self.memory: FileMemory | None = None
         """What this computer stores about users; None if it stores nothing."""
+        self.script_codes: SavedCodes | None = None
+        """The codes saved on this computer, for a script. It logs in with them, but neither adds nor deletes one."""
         self.opens_conversations = False
         """Whether /login and /channel also open a conversation. They do for a person, and for a script that has
         answered the question for its name."""
@@ -172,6 +175,10 @@ class ChatSession:
     def cluster(self) -> ClusterView:
         """The state of the cluster at the latest check."""
         return self.watcher.view
+
+    @property
+    def saved_codes(self) -> SavedCodes | None:
+        return self.memory.codes if self.memory else self.script_codes
 
     @property
     def shows_messages_live(self) -> bool:
@@ -340,10 +347,14 @@ class ChatSession:
         self.own_names.add(user)
         self.remember(users=[user])
 
-    def forget_user(self, *, erases_screen: bool = True) -> None:
-        """Log out, leave all conversations, and drop everything that the next user must not see."""
+    def forget_user(self, *, erases_screen: bool = True) -> bool:
+        """Log out, leave all conversations, and drop everything that the next user must not see. Return whether the
+        name was withdrawn, because it has neither written nor received anything."""
         self.save_user(logged_out=True)  # first, because the window may be closed during the wait for the servers
-        self._store_read_positions()
+        is_withdrawn = self._sign_off(withdraws=bool(self.user) and self.last_sent is None)
+        if is_withdrawn:
+            with self.known_names_lock:
+                self.known_names.users = tuple(name for name in self.known_names.users if name != self.user)
         self.chat.unfollow(self.user)
         for conversation in self.known_names.joined:
             self.leave(conversation)
@@ -362,6 +373,7 @@ class ChatSession:
             self.ignored = ()
         self.remember(users=sorted(self.known_names.users))  # completion offers the latest correspondent first
         self.on_logout(erases_screen)
+        return is_withdrawn
 
     def on_abandon(self, count: int) -> None:
         """Stop waiting for the servers, because /logout has cancelled this many lines."""
@@ -473,27 +485,35 @@ class ChatSession:
         """Save the user and the read positions before the prompt closes."""
         if self.read_sync.is_on:
             self.save_user()
-            self._store_read_positions()
+            self._sign_off(withdraws=False)
 
-    def _store_read_positions(self) -> None:
-        """Send the read positions to the servers one last time.
+    def _sign_off(self, *, withdraws: bool) -> bool:
+        """Send the read positions to the servers one last time. If `withdraws`, then ask them to remove the user's name
+        if it is unused, and return whether they did.
 
         The requests run in another thread, so that they can be cancelled after `LEAVING_SECONDS`.
         """
-        if not self.read_sync.is_on:
-            return
+        if not self.read_sync.is_on and not withdraws:
+            return False
         self.read_sync.record_user_action()
-        synchronize = partial(
-            self.read_sync.synchronize, self.chat, self.shown_conversation, self.known_names.joined, self.ignored
-        )
+        is_withdrawn = False
+
+        def send_last_requests() -> None:
+            nonlocal is_withdrawn
+            self.read_sync.synchronize(self.chat, self.shown_conversation, self.known_names.joined, self.ignored)
+            self.read_sync.end()  # so that the regular synchronization doesn't report the name as lost
+            with suppress(ClientError):  # the name stays
+                is_withdrawn = withdraws and self.chat.withdraw(self.user)
+
         thread = ThreadGroup()
         token = new_cancel_token()
-        thread.start("prompt-leaving", lambda: run_cancellable(synchronize, token))
+        thread.start("prompt-leaving", lambda: run_cancellable(send_last_requests, token))
         if not thread.join(LEAVING_SECONDS):
             token.cancel()
             self.chat.give_up()
             thread.close(None)
         self.read_sync.end()
+        return is_withdrawn
 
     def leave(self, conversation: str) -> None:
         """Unsubscribe from a conversation. If it was the open one, switch to the most recent of the others."""

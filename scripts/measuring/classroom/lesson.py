@@ -179,6 +179,7 @@ class Lesson:
     def running(self, students: list[dict[str, str]]) -> Iterator[None]:
         """Keep the bots and REQ clients writing during the block. Then check the writes and the screens."""
         self._invitation = self._laptop.invite()
+        self._students = {student["user"] for student in students}
         self._browser_user = students[0]["user"]
         self._phones.run("invite", self._invitation, students[1:])
         self._first_election = self._client.election()
@@ -209,10 +210,12 @@ class Lesson:
             self._window.page.goto(self._invitation)
             self._window.page.get_by_role("checkbox", name="Protect my name").set_checked(protect)
             self._window.try_name(self._browser_user)
-            self._window.enter_unprotected_if_offered()
+            self._window.protect_if_asked()
             self._window.is_in(f"# {self._browser_channel}")
             self._phones.result()
         self._require_same_coordinator()
+        if protect and (count := len(self._students - set(self._client.protected_names()))):
+            self.problems.append(f"{count} students' names are unprotected")
 
     def come_back(self) -> None:
         self._browser_channel = "plenária"

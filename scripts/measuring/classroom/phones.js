@@ -91,8 +91,8 @@ class Phone {
     this.talk.user = "";
     await this.loadPage();
     while (this.talk.lobby.health === "unknown") await sleep(50); // typing a name takes longer than that
-    let answer = await this.talk.enter(this.user, { protect });
-    if (answer.rule === "names_many") answer = await this.talk.enter(this.user); // the button that the form offers
+    let answer = await this.talk.enter(this.user, { protect, asksFirst: true });
+    if (answer.rule === "name_in_use") answer = await this.talk.enter(this.user, { protect }); // the student agrees
     if (!this.check(answer).error) await this.waitForMessages();
   }
 

@@ -27,6 +27,18 @@ def delivered(session):
     return [(message.topic, message.message) for message in (*session.chat.directs, *session.chat.rooms["geral"])]
 
 
+@pytest.mark.parametrize("text", ["Mraia sua nota foi 3", "oi"])
+@pytest.mark.parametrize(("answer", "receiver"), [("1", "Bia"), ("2", "Bia Maria")])
+def test_first_name_of_another_user_is_ambiguous_whatever_follows(text, answer, receiver):
+    with pytest.raises(UsageError, match='"Bia", "Bia Maria"'):
+        execute(prompt_with("Bia", "Bia Maria", is_person=False), f"/message Bia {text}")
+    session = prompt_with("Bia", "Bia Maria")
+    assert execute(session, f"/message Bia {text}").text.startswith("Who do you mean?")
+    for line in (answer, "bom dia", '/message "Bia" com aspas'):
+        execute(session, line)
+    assert delivered(session) == [(receiver, text), ("Bia", "com aspas"), ("geral", "bom dia")]
+
+
 @pytest.mark.parametrize("seed", range(20))
 def test_direct_message_reaches_the_intended_user_when_names_share_a_prefix(seed):
     chance = random.Random(seed)

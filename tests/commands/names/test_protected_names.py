@@ -2,7 +2,7 @@
 
 import re
 import secrets
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 
 import pytest
@@ -13,6 +13,7 @@ from coreto.client import RefusedError
 from coreto.client.chat import NetworkChat
 from coreto.client.errors import UnreachableError
 from coreto.commands.chat.saved_users import FileMemory
+from coreto.commands.errors import ChatError
 from coreto.commands.interpreter.execute import execute
 from coreto.commands.names import protection, saved_codes
 from coreto.commands.names.saved_codes import SavedCodes
@@ -177,14 +178,86 @@ def test_student_is_not_locked_out_if_the_reply_to_the_protection_is_lost(reacha
     terminal("bia", "10.0.0.1").sees("Your name is protected")
 
 
-def test_student_at_the_limit_of_names_is_let_in_and_told(reachable, terminal, cluster):
-    with connect(cluster, "10.0.0.1") as classmates:
-        for letter in "abcdefghjk":
-            classmates.protect(f"aluno-{letter}")
+def test_student_at_the_limit_of_names_is_let_in_and_told(reachable, terminal, cluster, monkeypatch):
+    monkeypatch.setattr("coreto.core.chat.protected_names.NAMES_PER_MACHINE", 1)
+    with connect(cluster, "10.0.0.1") as classmate:
+        classmate.protect("aluno")
     bia = terminal("bia", "10.0.0.1")
     bia.sees("Your name is not protected")
     answer(bia, "oi", "<bia> oi")
     assert not bia.session.memory.codes.has_code("bia")
+
+
+def test_name_of_a_students_program_is_protected_only_if_she_does_not_decline(reachable, terminal, cluster):
+    with connect(cluster, "10.0.0.1") as program:
+        for user in ("ana", "bia", "caio"):
+            program.login(user)
+        declines, ignores, leaves = (terminal(user, "10.0.0.1") for user in ("ana", "bia", "caio"))
+        for person in (declines, ignores, leaves):
+            person.sees(QUESTION)
+        answer(declines, "n", "Your name is not protected")
+        answer(ignores, "oi", "<bia> oi")
+        answer(leaves, "/logout", "no longer logged in")
+        again = terminal("ana", "10.0.0.1", address="another address")
+        again.sees("Your name is not protected")
+        assert (again.session.banner, program.protected_names()) == ("", ["bia"])
+        for user in ("ana", "caio"):
+            program.publish(user, "geral", "do meu programa")
+
+
+def test_protect_off_lets_her_program_in_and_protect_brings_her_mail_back(reachable, terminal, cluster):
+    ana = terminal("ana", "10.0.0.1")
+    code = code_in(ana.sees("Enter hides it"))
+    answer(terminal("ana", "10.0.0.2"), f"/login ana {code}", "Your name is protected")
+    with connect(cluster, "10.0.0.1") as program:
+        program.login("bia")
+        program.message("bia", "ana", "segredo")
+        answer(ana, "/protect off", "Open the name ana?")
+        assert program.protected_names() == ["ana"]
+        answer(ana, "yes", "Your name is not protected")
+        terminal("ana", "10.0.0.2").sees(QUESTION)  # its saved code must not lock the program out again
+        again = terminal("ana", "10.0.0.1")
+        again.sees("Your name is not protected")
+        program.publish("ana", "geral", "do meu programa")
+        assert [message.message for message in program.history(user="ana")] == ["(private message)"]
+    answer(again, "/protect", "The name ana is protected")
+    answer(again, "/history @bia", "segredo")
+
+
+@pytest.mark.parametrize("lines", [["/logout", "/login Bia Souza"], ["/login Bia Souza", "yes"], ["/login bia", "yes"]])
+def test_mistyped_name_is_withdrawn_when_its_owner_leaves_it(reachable, terminal, cluster, lines):
+    person = terminal("BiaSouza", "10.0.0.1")
+    person.sees("Enter hides it")
+    person.types("".join(f"{line}\r" for line in lines))
+    person.sees("BiaSouza had no messages")
+    person.sees("Write down the code for " + next(line for line in lines if "login" in line).removeprefix("/login "))
+    with connect(cluster, "10.0.0.2") as other:
+        assert other.users() == other.protected_names() == [person.session.user]
+    assert not person.session.memory.codes.has_code("BiaSouza")
+
+
+def test_script_uses_the_saved_code_and_leaves_it_there(reachable, terminal, cluster):
+    bia = terminal("bia", "10.0.0.1")
+    bia.sees("You are in geral")
+    with connect(cluster, "10.0.0.1") as chat:
+        script = ChatSession(chat)
+        script.script_codes = bia.session.memory.codes
+        for line in ("/login bia", "/publish geral do meu script", "/logout"):
+            execute(script, line)
+    bia.sees("do meu script")
+    assert bia.session.memory.codes.has_code("bia")
+
+
+@pytest.mark.parametrize(("line", "channels"), [("tirei 3", []), ("yes", ["Marat"])])
+def test_channel_flag_asks_before_it_creates_a_channel_and_the_code_is_still_shown(reachable, cluster, line, channels):
+    with connect(cluster, "10.0.0.1") as chat:
+        session = ChatSession(chat, Mode.TERMINAL)
+        session.opens_conversations, session.start_channel = True, "Marat"
+        assert "Type yes to create it" in execute(session, "/login bia").text
+        assert code_in(session.banner)
+        with suppress(ChatError):
+            execute(session, line)
+        assert chat.channels() == channels
 
 
 def test_script_protects_a_name_only_on_request_and_can_log_in_with_its_code(cluster):
@@ -314,6 +387,7 @@ def test_next_user_of_a_terminal_sees_neither_the_previous_direct_chat_nor_the_n
 def test_previous_users_name_code_is_kept_until_another_login_succeeds(prof, terminal):
     other_code = protected(terminal, "bia", "10.0.0.2").session.chat.codes.of("bia")
     ana = protected(terminal, "ana", "10.0.0.1")
+    answer(ana, "oi", "<ana> oi")
     ana.types("/login Ana\r")
     answer(ana, "yes", "looks")
     ana.types("/login bia\r")

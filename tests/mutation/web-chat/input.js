@@ -78,10 +78,10 @@ await test("a /message goes out during a hold, and doesn't end it", async () => 
   same(talk.notice, "");
 });
 
-await test("a /message holds the next text, unless it went to the open chat", async () => {
+await test("a /message holds the next text only if it has failed", async () => {
   const { server, type } = await openTab();
-  await type("/message bia one", "held", "/join @bia", "/message Bia two", "three", "/message ana four", "held too");
-  same(server.stored, ["@bia: one", "@bia: two", "@bia: three", "@ana: four"]);
+  await type("/message bia one", "two", "/message nobody three", "held");
+  same(server.stored, ["@bia: one", "geral: two"]);
 });
 
 await test("a missing slash holds that line and the next", async () => {

@@ -78,10 +78,10 @@ await test("a student's code goes once the next login has succeeded", async () =
   same([talk.user, hasSecrets()], ["bia", false]);
 });
 
-await test("only a student with a protected name protects the next one", async () => {
+await test("a student's /login protects the name, as the form does", async () => {
   for (const [right, protectedNames, code, protect] of [
     ["chat", ["ana"], "", true],
-    ["chat", [], "", undefined],
+    ["chat", [], "", true],
     ["teach", ["ana"], "code", undefined],
   ]) {
     const { talk, server } = await openTab(undefined, right);

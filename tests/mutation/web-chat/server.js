@@ -63,6 +63,8 @@ export class Server {
   }
 
   enter = ({ user }) => ({ user });
+  code = () => ({ name_code: "new" });
+  withdraw = () => ({ is_withdrawn: false });
   names = () => ({ users: this.users, renamed: {} });
   find = ({ place }) => ({
     place: place.toLowerCase(),

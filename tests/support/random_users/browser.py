@@ -104,6 +104,8 @@ class Phone:
     def log_in(self, user):
         self.page.fill(".chat-entrance [name=user]", user)
         self.page.keyboard.press("Enter")
+        if not self.is_projected:  # the name exists unprotected
+            self.page.get_by_role("button", name="Protect", exact=True).click()
         self._wait(IS_READY)
 
     def protect(self, user):
@@ -115,6 +117,8 @@ class Phone:
         self.submit()
         self._wait(IS_IDLE)
         self._confirm()
+        self._wait(IS_IDLE)
+        self._confirm()  # the new name exists unprotected
         self._wait(f"{IS_IDLE} && document.querySelector('{EDITOR}:enabled, .chat-entrance')")
 
     def log_out(self):

@@ -77,7 +77,7 @@ class Lesson:
         self.user = self.code = ""
         self.chosen = None
         self.held_in = None
-        """The conversation that stays open while text is held after a slip or a /message."""
+        """The conversation that stays open while text is held after a slip or a failed /message."""
         self.is_open = False
         """Whether the chosen conversation must accept text."""
         self.is_online = True
@@ -168,8 +168,7 @@ class Lesson:
     def message(self):
         marker = self._marker("@bia")
         self._command(f"/message Bia {marker}")
-        if self.chosen != "@bia":
-            self._addressed_other_person()
+        self.is_open &= self.is_online and not self.muted  # a /message that fails holds the next text
         self.unseen -= set(self.arrivals["@bia"])  # at the prompt, a reply marks them as read
         self._expect_stored(marker, must=True)
 
@@ -326,7 +325,7 @@ class Lesson:
         for conversation, markers in self._stored().items():
             for marker in markers:
                 meant = self.meant[marker]
-                is_for_person = meant in ("@bia", None)  # None: typed after a slip or a /message
+                is_for_person = meant in ("@bia", None)  # None: typed after a slip or a failed /message
                 require(conversation == "@bia" or not is_for_person, "private", f"{marker} is in {conversation}")
                 require(meant == conversation, "destination", f"{marker} was meant for {meant}, not {conversation}")
                 require(markers.count(marker) == 1, "destination", f"{marker} is stored twice")

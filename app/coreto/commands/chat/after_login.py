@@ -16,8 +16,9 @@ from coreto.commands.chat.saved_users import SavedUser
 from coreto.commands.chat.unread_counts import Unread
 from coreto.commands.errors import ChatError
 from coreto.commands.names.protection import name_greeting
+from coreto.commands.question import Question
 from coreto.commands.session import ChatSession
-from coreto.output.results import Done, Messages
+from coreto.output.results import Done, Messages, Result
 from coreto.texts import _
 from coreto.wire.names import comparable
 
@@ -158,15 +159,39 @@ def _unread_summary(unread: Unread) -> str:
 
 
 def _join_requested(session: ChatSession) -> Done | Messages:
-    """Open the conversation that `--channel` names. If that fails, open none."""
+    """Open the conversation that `--channel` names, as /join does. If that fails, open none."""
     conversation = session.start_channel
+    banner = session.question
     try:
-        return join(session, conversation)
+        result = join(session, conversation, asks_first=session.is_at_terminal)
     except (RefusedError, ChatError) as error:
         if isinstance(error, RefusedError) and error.code != "refused":
             raise
         session.closed_conversation = conversation
         return Done(" ".join([str(error), _("To keep writing, choose another chat with /join.")]))
+    if session.open_conversation:
+        return result
+    session.closed_conversation = conversation
+    return _beside_banner(session, banner, result) if banner else result
+
+
+def _beside_banner(session: ChatSession, banner: Question, asked: Done | Messages) -> Done | Messages:
+    """Keep what the login shows about the name, although `join` has just asked whether to create a channel."""
+    creation = session.question
+    assert creation is not None
+    if banner.command:  # it is a question too, and a yes can't answer both
+        session.question = banner
+        name = session.start_channel
+        return Done(_("There is no channel or user '{name}'. To create it, type /join {name}.", name=name))
+
+    def take_answer(line: str) -> Result | None:
+        if line.strip():
+            return creation.take_answer(line)
+        session.question = creation
+        return banner.take_answer(line)
+
+    session.question = banner._replace(take_answer=take_answer, command=creation.command)
+    return asked
 
 
 def _join_or_go_home(session: ChatSession, conversation: str) -> Done | Messages:

@@ -7,8 +7,10 @@ locks the user's file. A second prompt thus sees that the user is busy, and does
 from __future__ import annotations
 
 import hashlib
+import re
 from contextlib import suppress
 from pathlib import Path
+from typing import Self
 
 import msgspec
 
@@ -18,6 +20,8 @@ from coreto.store.files import make_folder, write_whole
 
 FILES_SEARCHED_MAX = 50
 """Maximum files that are searched for the last user."""
+NAME_LETTERS_MAX = 100
+"""Maximum letters of an address in the name of a folder."""
 BYTES_MAX = 1_000_000
 """Maximum size of a file; larger ones are ignored."""
 
@@ -46,6 +50,11 @@ class FileMemory:
         self._folder = folder
         self.codes = SavedCodes(folder)
         self._user_lock: FolderLock | None = None
+
+    @classmethod
+    def for_broker(cls, chat_folder: Path, broker: str) -> Self:
+        """`coreto chat` remembers its users separately for each broker's address."""
+        return cls(chat_folder / re.sub(r"\W+", "-", broker)[:NAME_LETTERS_MAX])
 
     def latest(self) -> str:
         """Return the last user of the prompt on this computer, or an empty string if that user has logged out.

@@ -32,6 +32,8 @@ from coreto.commands.names.protection import (
     privacy_of,
     remove_saved_code,
     show_fresh_code,
+    withdraw_lookalike,
+    withdrawal_notice,
     would_leave_code,
 )
 from coreto.commands.question import ask_to_confirm
@@ -79,6 +81,8 @@ def _log_in_with(session: ChatSession, user: str, code: str) -> Done | Messages:
     try:
         reply, fresh_code = log_in(session, user, code)
     except RefusedError as refusal:
+        if refusal.rule == "name_similar" and withdraw_lookalike(session, user):
+            return _log_in_with(session, user, code)
         if refusal.rule == "name_protected":
             ask_for_code(session, user, partial(_log_in_with, session, user))
         raise
@@ -106,9 +110,11 @@ def _logout(session: ChatSession) -> Done:
     if not session.user and session.memory is not None:
         saved_user = session.memory.recall(user)
         session.memory.keep(SavedUser(user, saved_user.ignored if saved_user else (), logged_out=True))
-    session.forget_user()
-    forget_code(session, user, code)
+    is_withdrawn = session.forget_user()
+    forget_code(session, user, "" if is_withdrawn else code)
     text = _("You are no longer logged in as {user}, and have left all channels. Your messages are kept.", user=user)
+    if is_withdrawn:
+        text = " ".join([_("You are no longer logged in as {user}.", user=user), withdrawal_notice(user)])
     if abandoned_count:
         text += " " + _("Lines cancelled while waiting for the servers: {count}.", count=abandoned_count)
     return Done(text)
@@ -253,8 +259,15 @@ def _message(session: ChatSession, user: str, text: str) -> Sent:
         if refusal.rule == "receiver_changed" and not session.can_ask:
             # A script cannot answer yes, and the servers repeat this warning until a message has been sent.
             return send_anyway()
+        was_in_doubt = session.is_destination_in_doubt
+
+        def send_after_all() -> Sent:
+            sent = send_anyway()
+            session.is_destination_in_doubt &= was_in_doubt  # the command hasn't failed in the end
+            return sent
+
         question = " ".join([str(refusal), _("To send it anyway, answer yes.")])
-        ask_to_confirm(session, question, send_anyway, line=f'/message "{user}" {text}')
+        ask_to_confirm(session, question, send_after_all, line=f'/message "{user}" {text}')
         raise ChatError(question) from None
 
 

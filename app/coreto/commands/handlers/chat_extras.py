@@ -16,7 +16,7 @@ from coreto.commands.chat.unread_counts import total_label
 from coreto.commands.errors import ChatError
 from coreto.commands.interpreter.command_definition import command
 from coreto.commands.irreversible import ask_before_loss
-from coreto.commands.names.protection import protect
+from coreto.commands.names.protection import protect, unprotect
 from coreto.commands.session import ChatSession
 from coreto.commands.written_files import write_parts
 from coreto.launcher.program.program_name import typed_program
@@ -26,14 +26,15 @@ from coreto.wire.replies import read_receipt
 
 
 @command(
+    "/protect [off]",
+    N_("protect your name, show its code, or open it again"),
     "/protect",
-    N_("protect your name, or show its code"),
-    "/protect",
+    "/protect off",
     also="code proteger codigo",
     has_browser_version=True,
 )
-def _protect(session: ChatSession) -> Done:
-    return protect(session)
+def _protect(session: ChatSession, state: str = "") -> Done:
+    return unprotect(session) if state else protect(session)
 
 
 @command(

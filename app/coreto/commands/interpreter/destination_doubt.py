@@ -1,8 +1,8 @@
 """Holds text back after a line that may have been meant to choose another conversation.
 
-The destination is *in doubt* after any unknown command, after /message or /join without its slash, and after any
-/message, unless that went to the open direct chat. Text, /me and /topic then get a question. The doubt ends with a yes
-or an opened conversation. What an unknown command resembles never matters.
+The destination is *in doubt* after any unknown command, after /message or /join without its slash, and after a
+/message that failed. Text, /me and /topic then get a question. The doubt ends with a yes or an opened conversation.
+What an unknown command resembles never matters.
 
 `chat/input.js` applies the same rule in the browser. A script can't be asked, so an unknown command closes its
 conversation instead (see `execute`).

@@ -22,7 +22,7 @@ from coreto.commands.cluster.absent_voters import absent_voter_text
 from coreto.commands.cluster.coordinator_name import resolve_arguments
 from coreto.commands.cluster.state import no_server_text
 from coreto.commands.errors import FAILURES, ChatError, UsageError
-from coreto.commands.interpreter.command_definition import BY_NAME
+from coreto.commands.interpreter.command_definition import BY_NAME, Reading
 from coreto.commands.interpreter.destination_doubt import destination_question
 from coreto.commands.interpreter.name_question import ask_which, readings_of, unquoted_name_error
 from coreto.commands.interpreter.name_suggestions import nearest
@@ -54,18 +54,19 @@ Outcome = TypeVar("Outcome")
 
 def execute(session: ChatSession, line: str) -> Result:
     """Execute a line and return the result; raise one of `FAILURES` if it fails."""
-    # The next line may continue a direct message, or answer "Did you mean …?" if its recipient was mistyped.
-    if session.is_at_terminal and command_of(line) is BY_NAME["message"]:
-        session.is_destination_in_doubt = True
     try:
         return _execute(session, line)
     except FAILURES as error:
         if isinstance(error, ClientError) and error.code in OUTAGES and session.chat.may_need_json:
             advice = _("If your server reads only JSON, restart it and run this chat with --encoding json.")
             error.args = (usable_advice(f"{error} {advice}", str(error)),)
-        if session.is_at_terminal and command_of(line) is None:
+        is_unknown_command = command_of(line) is None
+        # The next line may answer "Did you mean …?", or be meant for the person whom the command didn't reach.
+        if session.is_at_terminal and (is_unknown_command or command_of(line) is BY_NAME["message"]):
             session.is_destination_in_doubt = True
-        elif (conversation := session.open_conversation) and _has_failed_to_open(session, line, error):
+        keeps_conversation = session.is_at_terminal and is_unknown_command
+        conversation = "" if keeps_conversation else session.open_conversation
+        if conversation and _has_failed_to_open(session, line, error):
             session.close_conversation()
             if session.can_ask:
                 advice = _("No chat is open now. To go back, type /join {place}.", place=conversation)
@@ -105,10 +106,23 @@ def _execute(session: ChatSession, line: str) -> Result:
     if readings and not session.can_ask:
         raise unquoted_name_error(readings)
     if readings and not is_certain(readings):
-        return ask_which(session, readings, lambda reading: _run(session, parse_reading(reading)))
+        return _ask_for_user(session, readings)
     parsed = parse_reading(readings[0]) if readings else _guess_intent(session, parse(line))
     run = partial(_run, session, parsed)
     return _question_about(session, parsed, line, run) or destination_question(session, parsed, line, run) or run()
+
+
+def _ask_for_user(session: ChatSession, readings: list[Reading]) -> Done:
+    """A /message that waits for the answer counts as failed until it is sent, because it may be cancelled."""
+    was_in_doubt = session.is_destination_in_doubt
+    session.is_destination_in_doubt |= session.is_at_terminal and readings[0].command is BY_NAME["message"]
+
+    def run_chosen(reading: Reading) -> Result:
+        result = _run(session, parse_reading(reading))
+        session.is_destination_in_doubt &= was_in_doubt
+        return result
+
+    return ask_which(session, readings, run_chosen)
 
 
 def _question_about(session: ChatSession, parsed: Parsed, line: str, run: Callable[[], Result]) -> Done | None:

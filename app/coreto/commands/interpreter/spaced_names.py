@@ -1,6 +1,7 @@
 """Finds where a user's name ends, if it is typed without quotes before another argument.
 
 `/message Bia Souza oi` has two *readings* if both Bia and Bia Souza exist: "Souza oi" for Bia, and "oi" for Bia Souza.
+So has `/message Bia Suoza oi`, or any other text: nothing tells a mistyped surname from the first word of a message.
 """
 
 from __future__ import annotations
@@ -61,9 +62,22 @@ class UnquotedName(NamedTuple):
                 matches = users_by_key.get(_key(typed_name), [])
                 for user in [typed_name] if typed_name in matches else matches:
                     readings.append(Reading(self.command, user, rest))
-        if not any(" " in reading.user for reading in readings):
+        longer_names = _longer_names(readings, users_by_key) if self.command.takes_text else []
+        if not longer_names and not any(" " in reading.user for reading in readings):
             return []
-        return [*filter(_is_valid, readings[:-1]), readings[-1]]
+        return [*filter(_is_valid, readings[:-1]), readings[-1], *longer_names]
+
+
+def _longer_names(readings: list[Reading], users_by_key: dict[str, list[str]]) -> list[Reading]:
+    """Return a reading for each other user whose name begins with one that was typed. The whole text stays."""
+    longer: dict[str, Reading] = {}
+    typed_users = {reading.user for reading in readings}
+    for reading in filter(_is_valid, readings):
+        beginning = f"{_key(reading.user)} "
+        for key, users in users_by_key.items():
+            if key.startswith(beginning):
+                longer |= {user: Reading(reading.command, user, reading.rest) for user in users}
+    return [reading for user, reading in longer.items() if user not in typed_users]
 
 
 def unquoted_name_in(line: str) -> UnquotedName | None:

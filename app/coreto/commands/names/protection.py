@@ -1,7 +1,9 @@
 """Protected names at the prompt: logging in with a code, protecting a name, and showing a code.
 
-In a cluster that others can reach, a student's login protects the name. The teacher is asked instead, because a name
-that the teacher protects is marked as the teacher's, even if it was only meant for a test.
+In a cluster that others can reach, a student's login protects a new name. For a name that exists unprotected, it asks:
+the student's own program may be using it. The teacher is always asked, because a name that the teacher protects is
+marked as the teacher's, even if it was only meant for a test. A student's no, or `/protect off`, leaves the name
+*open*: the machine remembers that, and later logins neither ask nor protect.
 
 A prompt with `session.control` runs on the teacher's machine. Its window may be on a projector, so it asks before it
 shows a code.
@@ -19,7 +21,6 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.commands.interpreter.command_definition import BY_NAME, command_named
 from coreto.commands.irreversible import ask_before_loss
@@ -29,6 +30,7 @@ from coreto.commands.session import ChatSession, Mode
 from coreto.net.security import is_network_address
 from coreto.output.results import Done, Result
 from coreto.texts import SENTENCES, _
+from coreto.wire.lookalikes import Lookalikes
 from coreto.wire.name_codes import CODE, code_in, has_stray_code, new_code
 
 ASK = ("ask", "pedir", "?")
@@ -111,17 +113,28 @@ def log_in(session: ChatSession, user: str, typed_code: str) -> tuple[Mapping[st
     login has protected it."""
     session.unanswered_login = user
     try:
-        reply = _log_in(session, user, typed_code)
+        cluster = _cluster_for_login(session, user)
+        is_new = _is_student(session) and bool(cluster) and _is_reachable(session) and not session.chat.has_user(user)
+        reply = _log_in(session, user, typed_code, cluster)
         session.adapt_to_servers()
-        # Only Coreto's servers send a log index.
-        needs_protection = bool(reply.get("index")) and _is_student(session) and not session.chat.codes.of(user)
-        fresh_code = _protect_at_login(session, user) if needs_protection and _is_reachable(session) else ""
+        fresh_code = _protect_at_login(session, user) if is_new and not session.chat.codes.of(user) else ""
     except RefusedError as refusal:
         if refusal.code in _FINAL_REFUSALS:
             session.unanswered_login = ""
         raise
     session.unanswered_login = session.postponed_login = ""
     return reply, fresh_code
+
+
+def _cluster_for_login(session: ChatSession, user: str) -> str:
+    """Return the id of the cluster that answers now, if the login depends on it. Forget a code of another one."""
+    chat = session.chat
+    has_code = bool(chat.codes.of(user)) or (session.saved_codes is not None and session.saved_codes.has_code(user))
+    may_protect = _is_student(session) and chat.features in ("unknown", "coreto")
+    cluster = chat.current_cluster() if has_code or may_protect else ""
+    if not chat.codes.in_cluster(user, cluster):
+        chat.codes.forget(user)
+    return cluster
 
 
 def _is_student(session: ChatSession) -> bool:
@@ -154,46 +167,62 @@ def show_fresh_code(session: ChatSession, user: str, code: str) -> None:
     _put_in_banner(session, sentence)
 
 
-def _log_in(session: ChatSession, user: str, typed_code: str) -> Mapping[str, Any]:
+def _log_in(session: ChatSession, user: str, typed_code: str, cluster: str) -> Mapping[str, Any]:
     chat = session.chat
     known_code = chat.codes.of(user)
-    code = typed_code or known_code or _saved_code(session, user)
+    remembered_code = known_code or _saved_code(session, user, cluster)
     if typed_code and known_code:  # a wrong one is an error, and the known one stays
         _save_code(session, user, chat.protect(user, typed_code))
-    elif code and not _try_code(session, user, code):
-        chat.codes.forget(user)  # the login says whether the name can be used without it
+    elif typed_code:
+        _try_code(session, user, typed_code)  # if it is refused, the login says whether the name needs one
+    elif remembered_code and (reply := _log_in_with_code(session, user, remembered_code)):
+        return reply
     try:
         return chat.login(user)
     except RefusedError as refusal:
-        # A restored backup has the same names and codes, but is a new cluster.
-        latest_code = session.memory.codes.code_of(user) if session.memory and not code else ""
-        if refusal.rule != "name_protected" or not latest_code or not _try_code(session, user, latest_code):
+        if refusal.rule != "name_protected" or typed_code or remembered_code or session.saved_codes is None:
             raise
-    return chat.login(user)
+        # A restored backup has the same names and codes, but is a new cluster.
+        latest_code = session.saved_codes.code_of(user)
+        if not latest_code or not (reply := _log_in_with_code(session, user, latest_code)):
+            raise
+        return reply
 
 
-def _saved_code(session: ChatSession, user: str) -> str:
-    """Return the code that this machine has for a name in this cluster."""
-    if session.memory is None or not session.memory.codes.has_code(user):
-        return ""
-    return session.memory.codes.code_of(user, _cluster_id(session))
+def _log_in_with_code(session: ChatSession, user: str, code: str) -> Mapping[str, Any] | None:
+    """Return None if the name has another code now, or none. Unlike `protect`, this leaves an opened name open."""
+    try:
+        reply = session.chat.login(user, code)
+    except RefusedError as refusal:
+        if refusal.code not in _FINAL_REFUSALS:
+            raise
+        session.chat.codes.forget(user)
+        return None
+    _save_code(session, user, code)
+    return reply
 
 
-def _try_code(session: ChatSession, user: str, code: str) -> bool:
-    """Keep a code if the servers accept it. If the teacher has freed the name meanwhile, this protects it again."""
+def _saved_code(session: ChatSession, user: str, cluster: str) -> str:
+    return session.saved_codes.code_of(user, cluster) if session.saved_codes and cluster else ""
+
+
+def _try_code(session: ChatSession, user: str, code: str) -> None:
+    """Keep a typed code if the servers accept it. If the name is unprotected, this protects it."""
     try:
         _save_code(session, user, session.chat.protect(user, code))
     except RefusedError as refusal:
         if refusal.code not in _FINAL_REFUSALS:
             raise
-        return False
-    return True
 
 
 def _save_code(session: ChatSession, user: str, code: str) -> None:
     """Remember a code, so that it is never sent as a message, and keep it on disk."""
     session.name_dialogue.codes.add(code)
-    if session.memory is not None and (reason := session.memory.codes.keep(user, code, _cluster_id(session))):
+    if session.memory is None:
+        return
+    cluster = _cluster_id(session)
+    session.memory.codes.set_left_open(user, cluster, is_open=False)
+    if reason := session.memory.codes.keep(user, code, cluster):
         session.notices.add(
             _(
                 "The code of {user} could not be saved on this machine ({reason}). You will need it to log in again: "
@@ -214,12 +243,9 @@ def remove_saved_code(session: ChatSession, user: str) -> str:
 
 
 def _cluster_id(session: ChatSession) -> str:
-    try:
-        return session.cluster.cluster or str(session.chat.status().get("cluster") or "")
-    except GivenUpError:
-        raise
-    except ClientError:
-        return ""
+    """Return the id of the cluster that has answered last."""
+    server_list = session.chat.directory.latest
+    return server_list.cluster if server_list else session.cluster.cluster
 
 
 def name_greeting(session: ChatSession, *, is_first: bool) -> str:
@@ -237,6 +263,8 @@ def name_greeting(session: ChatSession, *, is_first: bool) -> str:
         protected_names = session.chat.protected_names()
         if user in protected_names:
             return ""
+        if _is_student(session) and _is_left_open(session, user):
+            return _unprotected_notice()
         is_worth_asking = session.is_at_terminal and (protected_names or _is_reachable(session))
         if is_worth_asking and offer_protection(session):
             return ""
@@ -245,12 +273,24 @@ def name_greeting(session: ChatSession, *, is_first: bool) -> str:
     return _("There is no password: anybody who logs in as {user} sees {user}'s messages.", user=user)
 
 
+def _is_left_open(session: ChatSession, user: str) -> bool:
+    return session.saved_codes is not None and session.saved_codes.is_left_open(user, _cluster_id(session))
+
+
+def _leave_open(session: ChatSession, user: str) -> Done:
+    """The teacher's choice lasts only for this prompt: the next invitation may be for another class."""
+    session.name_dialogue.offered_users.add(user)
+    if session.saved_codes is not None and not session.is_teacher:
+        session.saved_codes.set_left_open(user, _cluster_id(session), is_open=True)
+    return Done(_unprotected_notice())
+
+
 def _is_reachable(session: ChatSession) -> bool:
     """Whether other machines can reach the cluster."""
     if session.control:
         return is_network_address(str(session.control.info()["broker"]))
     # On the broker's own machine, our address is loopback even if the servers are all over the lab.
-    servers = session.chat.directory.servers if isinstance(session.chat, NetworkChat) else {}
+    servers = session.chat.directory.servers
     return any(map(is_network_address, (session.chat.address, *servers.values())))
 
 
@@ -276,15 +316,26 @@ def offer_protection(session: ChatSession, postponed: str = "") -> bool:
         return False  # skip the question, so that /invite also works while the servers cannot answer
     dialogue.offered_users.add(user)
     text = _("Protect the name {user}, so that only you can use it? Enter for yes, n for no.", user=user)
+    if not session.is_teacher:
+        text = " ".join([_("If a program of yours uses this name, protecting it locks that program out."), text])
     session.question = Question(text, partial(_answer_offer, session, postponed), command="protect", is_banner=True)
     return True
 
 
 def _answer_offer(session: ChatSession, postponed: str, line: str) -> Done | None:
     answer = answer_in(line)
-    is_protect_command = answer.startswith("/") and command_named(answer[1:]) is BY_NAME["protect"]
+    first_word, *arguments = answer.split() or [""]
+    command = command_named(first_word[1:]) if first_word.startswith("/") else None
+    is_protect_command = command is BY_NAME["protect"] and arguments in ([], ["off"])
+    if command in (BY_NAME["login"], BY_NAME["logout"]):
+        # The user is leaving the name, which may be somebody else's. Its code would be deleted at once.
+        session.name_dialogue.offered_users.discard(session.user)
+        if command is BY_NAME["login"]:  # if it fails, the user stays
+            session.notices.add(_("The name {user} was not protected.", user=session.user))
+        return None
     if is_protect_command or answer in ("", *YES, *NO):
-        result = Done(_unprotected_notice()) if answer in NO else protect(session)
+        declines = answer in NO or arguments == ["off"]
+        result = _leave_open(session, session.user) if declines else protect(session)
         if postponed:
             session.queued_commands.append(postponed)
         return result
@@ -312,7 +363,9 @@ def protect(session: ChatSession) -> Done:
     chat = session.chat
     was_protected = user in chat.protected_names()
     try:
-        code = chat.protect(user)
+        # The code from before `/protect off` brings back the earlier private messages.
+        earlier_code = "" if was_protected else _saved_code(session, user, _cluster_id(session))
+        code = chat.protect(user, earlier_code)
     except RefusedError as refusal:
         if refusal.rule != "name_protected" or not session.is_teacher or _is_replaced(session):
             raise
@@ -338,6 +391,24 @@ def protect(session: ChatSession) -> Done:
             user=user,
         )
     )
+
+
+def unprotect(session: ChatSession) -> Done:
+    """Open the user's name to anybody, once the user has confirmed that."""
+    user = session.require_user()
+
+    def open_name() -> Done:
+        session.chat.unprotect(user)  # the saved code stays, for a later /protect
+        return _leave_open(session, user)
+
+    if user not in session.chat.protected_names():
+        return _leave_open(session, user)
+    question = _(
+        "Open the name {user}? Anybody, including your own program, can then use it and read its new direct messages. "
+        "Earlier private messages stay private.",
+        user=user,
+    )
+    return ask_before_loss(session, question, open_name, line="/protect off")
 
 
 def _ask_to_recover(session: ChatSession, user: str, code: str) -> Done:
@@ -370,7 +441,7 @@ def renew_code(session: ChatSession, user: str) -> Done:
 def _renew_code(session: ChatSession, user: str) -> Done:
     code = session.chat.renew_code(user)
     if user == session.user:
-        session.chat.codes.keep(user, code)
+        session.chat.codes.keep(user, code, _cluster_id(session))
         _save_code(session, user, code)
     return RenewedCode(_show_code(session, user, code).text, user=user, code=code)
 
@@ -394,9 +465,28 @@ def log_out_before_switch(session: ChatSession, next_user: str) -> None:
     removes_code = would_leave_code(session, next_user)
     if removes_code:
         remove_saved_code(session, user)
-    session.forget_user(erases_screen=_may_show_private_text(session))
-    if removes_code:
+    if session.forget_user(erases_screen=_may_show_private_text(session)):
         session.chat.codes.forget(user)
+        session.notices.add(withdrawal_notice(user))
+    elif removes_code:
+        session.chat.codes.forget(user)
+
+
+def withdrawal_notice(user: str) -> str:
+    return _("{user} had no messages, so that name was removed from the list of users.", user=user)
+
+
+def withdraw_lookalike(session: ChatSession, next_user: str) -> bool:
+    """Withdraw the present name if it is a misspelling of the next one, and so blocks it. Return whether it is gone."""
+    user = session.user
+    if not user or not session.opens_conversations or not Lookalikes([user]).of(next_user):
+        return False
+    if not session.chat.withdraw(user):
+        return False
+    log_out_before_switch(session, next_user)
+    session.chat.codes.forget(user)
+    session.notices.add(withdrawal_notice(user))
+    return True
 
 
 def _may_show_private_text(session: ChatSession) -> bool:

@@ -2,7 +2,8 @@
 
 Each cluster address has a folder. A name's *main* file, `HASH.code`, has the code that was last used at that address,
 and the cluster's id. With the id, the code is found again when the cluster has a new address. When another cluster uses
-the same address, the main file is set aside as `HASH.CLUSTER.code`.
+the same address, the main file is set aside as `HASH.CLUSTER.code`. An empty file `HASH.CLUSTER.open` says that
+the user wants the name unprotected in that cluster.
 
 HASH is a hash of the user's name. On a network file system, the hash includes the host name: the
 computers of a lab may share one account and its home folder, and must not use each other's codes. On the computer's own
@@ -69,6 +70,28 @@ class SavedCodes:
         except OSError as error:
             return error.strerror or str(error)
         return ""
+
+    def is_left_open(self, user: str, cluster: str) -> bool:
+        return bool(self._open_marks(user, cluster))
+
+    def set_left_open(self, user: str, cluster: str, *, is_open: bool) -> None:
+        """Remember whether a user wants the name unprotected. If that fails, the next login asks again."""
+        with suppress(OSError):
+            if is_open:
+                make_folder(self._folder)
+                write_whole(self._folder / self._open_mark_name(user, cluster), b"")
+                return
+            for path in self._open_marks(user, cluster):
+                path.unlink(missing_ok=True)
+
+    def _open_marks(self, user: str, cluster: str) -> list[Path]:
+        """Return the marks at all addresses, because the cluster may have moved."""
+        with suppress(OSError):
+            return list(self._folder.parent.glob(f"*/{self._open_mark_name(user, cluster)}"))
+        return []
+
+    def _open_mark_name(self, user: str, cluster: str) -> str:
+        return f"{self._hashes(user)[0]}.{_hash(cluster)}.open"
 
     def _fits(self, path: Path, saved: _CodeFile, cluster: str) -> bool:
         """Whether a file has a code for this cluster. If either id is unknown, only the address can tell."""

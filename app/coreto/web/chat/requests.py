@@ -19,6 +19,7 @@ from coreto.web.chat.shared_state import HOME_CHANNEL, USERS_MAX
 from coreto.web.chat.tab_connections import TabSession, message_data
 from coreto.web.server.routes import Language
 from coreto.wire.limits import IGNORED_MAX, REQUEST_ID_CHARACTERS
+from coreto.wire.lookalikes import Lookalikes
 from coreto.wire.name_codes import code_in, has_stray_code
 from coreto.wire.publication import read_history_row
 
@@ -48,6 +49,8 @@ class LoginRequest(ChatRequest):
 
     protect: bool = False
     """Whether to protect the name with `name_code`."""
+    asks_first: bool = False
+    """Whether to refuse, with the rule `name_in_use`, to protect a name that exists unprotected."""
 
 
 def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
@@ -57,6 +60,9 @@ def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
     """
     chat = tab.chat
     _refuse_stray_code(request.user, request.name_code)
+    if request.protect and request.asks_first and _exists_unprotected(chat, request.user):
+        warning = _("If a program of yours uses this name, protecting it locks that program out.")
+        raise RefusedError(warning, "refused", "name_in_use")
     has_code = request.protect
     try:
         reply = chat.ask("protect" if request.protect else "login", user=request.user)
@@ -77,6 +83,34 @@ def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
             raise
         answer["partial"] = True
     return answer
+
+
+def _exists_unprotected(chat: NetworkChat, user: str) -> bool:
+    try:
+        chat.ask("history", user=user, name_code="", limit=1)
+    except RefusedError as refusal:
+        if refusal.code != "refused":
+            raise
+        return False
+    return True
+
+
+class OwnNameRequest(ChatRequest):
+    """Open or withdraw the user's name."""
+
+    for_lookalike: str = ""
+    """If given, the name is withdrawn only if it blocks this one."""
+
+
+def unprotect_name(tab: TabSession, request: OwnNameRequest) -> JsonObject:
+    tab.chat.unprotect(request.user)
+    return {}
+
+
+def withdraw_name(tab: TabSession, request: OwnNameRequest) -> JsonObject:
+    if request.for_lookalike and not Lookalikes([request.user]).of(request.for_lookalike):
+        return {"is_withdrawn": False}
+    return {"is_withdrawn": tab.chat.withdraw(request.user)}
 
 
 def _ensure_channel(chat: NetworkChat, user: str, login_index: int) -> None:
@@ -283,7 +317,9 @@ def find_conversation(tab: TabSession, request: FindRequest) -> JsonObject:
     client = tab.chat.background
     new_name = "" if request.place.startswith("@") else client.renamed_channels().get(request.place)
     place = new_name or existing_conversation(client, request.place)
-    return {"place": place, "is_new_channel": not place.startswith("@") and place not in client.channels()}
+    if place.startswith("@"):
+        return {"place": place, "is_unknown_user": place[1:] not in client.users()}
+    return {"place": place, "is_new_channel": place not in client.channels()}
 
 
 class SearchRequest(ChatRequest):

@@ -69,6 +69,8 @@ class ChatRoutes(ServerPart):
 
     def routes(self) -> Iterator[Route]:
         yield self._route("enter", "write", requests.LoginRequest, self._log_in)
+        yield self._route("unprotect", "write", requests.OwnNameRequest, self._then_poll(requests.unprotect_name))
+        yield self._route("withdraw", "write", requests.OwnNameRequest, self._then_poll(requests.withdraw_name))
         yield self._route("claim", "write", requests.ClaimRequest, self._claim)
         yield self._route("granted", "read", requests.ClaimRequest, requests.check_claim)
         yield self._route("places", "read", requests.ConversationsRequest, requests.list_conversations)

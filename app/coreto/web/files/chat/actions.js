@@ -11,7 +11,7 @@ import { EVERYTHING, HOME } from "./talk.js";
 const IGNORED_MAX = 100; // as many as a request may name
 const SAVED_MAX = 200_000; // messages in a saved file
 
-/** The existing conversation that a typed name means, or else the name itself. @param {Talk} talk @param {string} place @returns {Promise<import("./types.js").Failure & { place: string, is_new_channel?: boolean }>} */
+/** The existing conversation that a typed name means, or else the name itself. @param {Talk} talk @param {string} place @returns {Promise<import("./types.js").Failure & { place: string, is_new_channel?: boolean, is_unknown_user?: boolean }>} */
 export const find = async (talk, place) => (talk.conversations.all.has(place) ? { place } : talk.attempt("find", { place }));
 
 /**

@@ -20,7 +20,7 @@ export function useCluster(lobby) {
   protectedNames = lobby.protected;
 }
 
-/** The key of a code that was sent to protect a name, as long as the answer is unknown. @param {string} user */
+/** The key of the code for a name's next protection: its answer is unknown, or the owner has opened the name. @param {string} user */
 export const unconfirmed = (user) => `${user}\nunconfirmed`;
 
 /** @param {string} user @returns {string} the code, or "" */
@@ -40,9 +40,21 @@ export function keepCode(user, code) {
 }
 
 /** Stop using a code that this cluster doesn't know. It stays saved if it may be another cluster's. @param {string} user */
-export function disownCode(user) {
+function disownCode(user) {
   const others = Object.entries(codesByCluster(user)).filter(([id]) => id !== cluster);
   save(user, others.length ? [[cluster, ""], ...others] : []);
+}
+
+/** Whether the user wants this name unprotected, so that a login neither asks nor protects. @param {string} user */
+export const isLeftOpen = (user) => Boolean(read(`open ${cluster} ${user}`));
+
+/** @param {string} user @param {boolean} isOpen */
+export const setLeftOpen = (user, isOpen) => write(`open ${cluster} ${user}`, isOpen ? "yes" : "");
+
+/** Stop sending the code of an unprotected name. It brings back the earlier private messages later. @param {string} user */
+export function shelveCode(user) {
+  if (codeOf(user)) keepCode(unconfirmed(user), codeOf(user));
+  disownCode(user);
 }
 
 /** @param {string} user @param {string[][]} codes pairs of a cluster and its code, the latest last */

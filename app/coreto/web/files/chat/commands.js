@@ -5,7 +5,7 @@ import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { changeChannel, find, join, leave, markRead, toggleIgnored } from "./actions.js";
 import { keepCode } from "./codes.js";
-import { switchUser } from "./logout.js";
+import { askToUnprotect, switchUser } from "./logout.js";
 import { folded } from "./rows.js";
 import { isDirect } from "./stretch.js";
 
@@ -60,7 +60,7 @@ const IN_BROWSER = {
     return writeElsewhere(talk, `@${user}`, text);
   },
   login: (talk, { user }) => switchUser(talk, user),
-  protect: (talk) => show(talk, { kind: "name" }),
+  protect: (talk, { state }) => (state && talk.lobby.protected.includes(talk.user) ? askToUnprotect(talk) : show(talk, { kind: "name" })),
   logout: (talk) => talk.logOut(),
   users: (talk) => show(talk, { kind: "people" }),
   who: (talk) => show(talk, { kind: "people" }),
@@ -88,8 +88,12 @@ const IN_BROWSER = {
 /** @param {Talk} talk @param {string} place @param {string} text */
 async function writeElsewhere(talk, place, text) {
   const { user } = talk;
+  const { touches } = talk.inputs;
+  const { destination } = talk;
   const answer = await talk.write(place, text);
   if (talk.user !== user || place === talk.place) return;
+  const hasChosenSince = talk.inputs.touches !== touches || talk.destination !== destination;
+  if (answer.error && isDirect(place) && !hasChosenSince) talk.change({ doubt: {} });
   if (answer.error) talk.report(answer);
   else talk.change({ notice: chatTexts().sentTo(place) });
 }
@@ -108,10 +112,13 @@ export async function runLine(talk, place, line, waits = false, touches = talk.i
   const mayHaveSpacedName = command === "message" || BEGINS_WITH_PERSON.test(line);
   const spaced = mayHaveSpacedName && !parsed.code ? await talk.ask("readings", { line }) : {};
   if (talk.user !== user) return false;
-  if (command === "message" && !isOverridden()) talk.change({ doubt: {} }); // the next line may continue it
+  /** After a /message that reaches nobody, the next text may be meant for its receiver. */
+  const holdNextText = () => command === "message" && !isOverridden() && talk.change({ doubt: {} });
   if (spaced.readings?.length) {
+    const { doubt } = talk;
+    if (!spaced.is_certain) holdNextText(); // the user may cancel the question
     const isMoot = CHOOSING.includes(spaced.readings[0].command) && isOverridden();
-    return isMoot || runReading(talk, place, spaced);
+    return isMoot || runReading(talk, place, spaced, doubt);
   }
   if (parsed.error || spaced.error) {
     // A parser's error after `/msg Bia Souza` means that it has no text.
@@ -119,11 +126,12 @@ export async function runLine(talk, place, line, waits = false, touches = talk.i
     const notice = sentenceOf(parsed.error ? parsed : spaced);
     const startsDoubt = parsed.error && (parsed.is_unknown_command ?? true); // without an answer, nobody knows what the line was
     if (startsDoubt && !isOverridden()) talk.change({ doubt: {} });
+    holdNextText();
     if (wasChoice && !isOverridden()) talk.close(notice);
     else talk.report(parsed.error ? parsed : spaced);
     return false;
   }
-  const given = await withExistingName(talk, command, parsed.arguments);
+  const given = await withExistingName(talk, command, parsed.arguments, holdNextText);
   if (!given || talk.user !== user) return false;
   if (!place && NEEDS_CONVERSATION.includes(command) && !given.place) {
     talk.change({ notice: chatTexts().chooseOne });
@@ -144,13 +152,14 @@ export async function runLine(talk, place, line, waits = false, touches = talk.i
 
 /**
  * Spell a command's person or channel as the servers do. Return null if the name fits several.
- * @param {Talk} talk @param {string} command @param {Record<string, string>} given
+ * @param {Talk} talk @param {string} command @param {Record<string, string>} given @param {() => unknown} onNotFound
  */
-async function withExistingName(talk, command, given) {
+async function withExistingName(talk, command, given, onNotFound) {
   const key = { message: "user", ignore: "user", publish: "channel", leave: "place", read: "place" }[command];
   if (!key || !given[key]) return given;
   const sign = key === "user" ? "@" : "";
-  const { place, code } = await find(talk, sign + given[key]);
+  const { place, code, is_unknown_user: isUnknownUser } = await find(talk, sign + given[key]);
+  if (!place || isUnknownUser) onNotFound();
   if (!place) return code ? given : null; // during an outage, the command itself reports the failure
   return key === "channel" && isDirect(place) ? given : { ...given, [key]: place.slice(sign.length) };
 }
@@ -159,12 +168,13 @@ async function withExistingName(talk, command, given) {
  * Carry out a command whose user has a name with spaces. If several users fit, ask first.
  * @param {Talk} talk @param {string} place
  * @param {{ readings: { user: string, command: string, arguments: Record<string, string> }[], is_certain: boolean }} answer
+ * @param {object | null} doubt as it was before the question
  */
-async function runReading(talk, place, { readings, is_certain: isCertain }) {
+async function runReading(talk, place, { readings, is_certain: isCertain }, doubt) {
   const choices = readings.map((reading) => ({
     label: reading.user,
     act: async () => {
-      talk.change({ sheet: null, notice: "" });
+      talk.change({ sheet: null, notice: "", doubt });
       const outcome = IN_BROWSER[reading.command](talk, reading.arguments, place);
       if (CHOOSING.includes(reading.command)) await outcome;
     },

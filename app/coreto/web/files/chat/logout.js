@@ -3,8 +3,10 @@
 import { randomName } from "../base/link.js";
 import { remember, storedNow } from "../base/preferences.js";
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
+import { language } from "../texts/catalogue.js";
 import { chatTexts } from "../texts/chat.js";
-import { codeOf, keepCode, unconfirmed } from "./codes.js";
+import { nameTexts } from "../texts/names.js";
+import { codeOf, isLeftOpen, keepCode, unconfirmed } from "./codes.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
 
@@ -16,6 +18,7 @@ export function logOut(talk, isConfirmed = false) {
   const { user } = talk;
   const finish = () => {
     forgetUser(talk);
+    withdraw(talk, user);
     forgetInBrowser(user);
   };
   const showCode = () => (codeOf(user) ? talk.change({ sheet: { kind: "logout" }, notice: "" }) : finish());
@@ -31,21 +34,55 @@ export function logOut(talk, isConfirmed = false) {
 export function switchUser(talk, name) {
   const { user } = talk;
   const isStudent = talk.right === "chat";
-  const options = { protect: isStudent && talk.lobby.protected.includes(user) };
-  if (!isStudent || name === user || !codeOf(user)) return talk.enter(name, options);
+  const protect = isStudent && !isLeftOpen(name);
+  const enter = async () => {
+    keepInTab("previous name", user);
+    let failure = await talk.enter(name, { protect, asksFirst: true });
+    // A misspelling blocks the real name as its lookalike.
+    if (failure.rule === "name_similar" && (await withdraw(talk, user, name))) {
+      failure = await talk.enter(name, { protect, asksFirst: true });
+    }
+    if (failure.rule === "name_in_use") talk.change({ sheet: { kind: "protect", user: name } });
+    return failure;
+  };
+  if (!isStudent || name === user || !codeOf(user)) return enter();
   const act = () => {
     talk.change({ sheet: null });
     keepInTab("leaving", user);
-    return talk.touch(() => talk.enter(name, options));
+    return talk.touch(enter);
   };
   return talk.change({ sheet: { kind: "confirm", question: chatTexts().reallySwitch(user), act }, notice: "" });
 }
 
-/** Delete the code of the user who has agreed to leave, now that the login of `user` has succeeded. @param {string} user */
-export function finishSwitch(user) {
+/**
+ * Now that the login of `user` has succeeded, withdraw the previous name, and delete the code of a user who has agreed
+ * to leave.
+ * @param {Talk} talk @param {string} user
+ */
+export function finishSwitch(talk, user) {
+  const previous = keptInTab("previous name");
   const leaving = keptInTab("leaving");
+  keepInTab("previous name", "");
   keepInTab("leaving", "");
+  if (previous && previous !== user) withdraw(talk, previous);
   if (leaving && leaving !== user) forgetInBrowser(leaving);
+}
+
+/**
+ * Remove a name from the users if it has neither written nor received anything. Return whether it is gone.
+ * @param {Talk} talk @param {string} user @param {string} lookalike if given, only a name that blocks this one is removed
+ */
+async function withdraw(talk, user, lookalike = "") {
+  const request = { lang: language(), user, name_code: codeOf(user), for_lookalike: lookalike };
+  const { is_withdrawn: isWithdrawn } = await talk.post("chat/withdraw", request);
+  if (isWithdrawn && !talk.notice) talk.change({ notice: nameTexts().withdrawn(user) });
+  return Boolean(isWithdrawn);
+}
+
+/** @param {Talk} talk */
+export function askToUnprotect(talk) {
+  const question = nameTexts().reallyUnprotect(talk.user);
+  talk.change({ sheet: { kind: "confirm", question, act: () => talk.unprotect() }, notice: "" });
 }
 
 /** @param {string} user */

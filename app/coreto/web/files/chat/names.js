@@ -6,8 +6,9 @@ import { html, useEffect, useRef, useState } from "../base/view.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
-import { codeOf, keepCode } from "./codes.js";
+import { codeOf, isLeftOpen, keepCode } from "./codes.js";
 import { runClassCommand } from "./commands.js";
+import { askToUnprotect } from "./logout.js";
 import { AS_TYPED, Ask } from "./menus.js";
 import { Name } from "./messages.js";
 import { AskTeacher, NameRequests } from "./name-requests.js";
@@ -23,7 +24,8 @@ export function Login({ talk, notice }) {
   const loginTexts = chatTexts();
   const mayProtect = talk.right !== "teach"; // the teacher is asked before the first invitation
   const [typedName, setTypedName] = useState(talk.refused.user);
-  const [isTicked, setTicked] = useState(true);
+  const [tick, setTick] = useState(/** @type {boolean | null} */ (null)); // null until the user touches it
+  const [askedName, setAskedName] = useState(""); // it exists unprotected
   const [isWaiting, setWaiting] = useState(false);
   const [isAtLimit, setAtLimit] = useState(false);
   const codeField = useRef(/** @type {HTMLInputElement | null} */ (null));
@@ -32,6 +34,8 @@ export function Login({ talk, notice }) {
   // A doubled space can't be seen on the screen, so it is a slip unless such a name is protected.
   const name = talk.lobby.protected.includes(exactName) ? exactName : exactName.replace(/\s+/g, " ");
   const needsCode = talk.refused.needsCode && talk.refused.user === name;
+  const isTicked = tick ?? !isLeftOpen(name);
+  const isAsking = isTicked && name !== "" && askedName === name;
   useEffect(() => void (talk.isOnCard || nameField.current?.focus()), []); // beside a card, the keys stay with the lesson
   useEffect(() => codeField.current?.focus(), [needsCode]);
   /** @param {boolean} protect */
@@ -39,7 +43,11 @@ export function Login({ talk, notice }) {
     if (!name || isWaiting) return;
     setWaiting(true);
     talk.wantsFocus = !hasTouchScreen(); // a phone's keyboard would cover the new code
-    const { rule = "" } = await talk.enter(name, { protect, code: codeField.current?.value.trim() });
+    const code = codeField.current?.value.trim();
+    const asksFirst = !isAsking && !isLeftOpen(name);
+    const leavesOpen = mayProtect && !protect && !isAtLimit;
+    const { rule = "" } = await talk.enter(name, { protect, code, asksFirst, leavesOpen });
+    if (rule === "name_in_use") setAskedName(name);
     setAtLimit(LIMIT_RULES.includes(rule));
     setWaiting(false);
   };
@@ -50,21 +58,37 @@ export function Login({ talk, notice }) {
   };
   const wayOut = html`<p class="soft">${texts.unprotected} ${texts.protectLater}</p>
     <button type="button" onClick=${() => enter(false)}>${texts.enterUnprotected}</button>`;
+  const question = html`<p>${texts.protectExisting(name)}</p>
+    <div class="row chat-wrap"><button class="primary">${texts.protectShort}</button>
+      <button type="button" onClick=${() => enter(false)}>${texts.enterUnprotected}</button></div>`;
   const help = html`<p class="soft">${needsCode ? texts.whereIsCode : mayProtect && isTicked ? texts.protectHelp : texts.unprotected}</p>`;
   const onInput = (/** @type {{ target: HTMLInputElement }} */ { target }) => setTypedName(target.value);
   // Not a password field: the browser of a shared machine would offer to save it.
   const code = html`<div class="chat-ask"><label>${texts.code}
     <input name="code" class="chat-secret" ref=${codeField} enterkeyhint="go" ...${AS_TYPED} /></label></div>`;
   const protectCheckbox = html`<label class="chat-protect row">
-    <input type="checkbox" checked=${isTicked} onChange=${() => setTicked(!isTicked)} />${texts.protect}</label>`;
+    <input type="checkbox" checked=${isTicked} onChange=${() => setTick(!isTicked)} />${texts.protect}</label>`;
   return html`<form class="chat-login" onSubmit=${submit}>
     <div class="chat-ask row">
       <label>${loginTexts.name}<input name="user" ref=${nameField} defaultValue=${typedName} onInput=${onInput} enterkeyhint="go" ...${AS_TYPED} /></label>
       <button class="primary">${isWaiting ? loginTexts.loading : loginTexts.enter}</button></div>
     ${needsCode ? code : mayProtect && protectCheckbox}${notice}
-    ${isAtLimit ? wayOut : help}
+    ${isAtLimit ? wayOut : isAsking ? question : help}
     ${needsCode && !talk.lobby.teachers.includes(name) && html`<${AskTeacher} key=${name} talk=${talk} user=${name} />`}
   </form>`;
+}
+
+/** The login's question, for a typed /login. @param {{ talk: Talk, user: string }} props */
+export function ProtectQuestion({ talk, user }) {
+  const texts = nameTexts();
+  /** @param {boolean} protect */
+  const enter = (protect) => {
+    talk.change({ sheet: null, notice: "" });
+    talk.touch(() => talk.enter(user, { protect, leavesOpen: !protect }));
+  };
+  return html`<p>${texts.protectExisting(user)}</p>
+    <div class="row chat-wrap"><button class="primary" onClick=${() => enter(true)}>${texts.protectShort}</button>
+      <button onClick=${() => enter(false)}>${texts.enterUnprotected}</button></div>`;
 }
 
 /** A code, with the two ways to keep it. @param {{ user: string, code: string, takesFocus?: boolean }} props */
@@ -124,9 +148,10 @@ export function OwnName({ talk }) {
   const earlierCodeForm = html`<p>${texts.isAdmitted}</p>
     <${Ask} label=${texts.earlierCode} button=${chatTexts().enter} act=${(/** @type {string} */ typedCode) => restoreEarlierCode(talk, typedCode)} />
     <${AskTeacher} talk=${talk} user=${talk.user} />`;
+  const opener = html`<button onClick=${() => askToUnprotect(talk)}>${texts.unprotect}</button>`;
   if (code)
-    return html`<p>${texts.isProtected}</p><${HiddenCode} talk=${talk} code=${code} />${talk.lobby.admitted.includes(talk.user) && earlierCodeForm}`;
-  if (talk.lobby.protected.includes(talk.user)) return html`<p>${texts.ofTeacher}</p>`;
+    return html`<p>${texts.isProtected}</p><${HiddenCode} talk=${talk} code=${code} />${talk.lobby.admitted.includes(talk.user) ? earlierCodeForm : opener}`;
+  if (talk.lobby.protected.includes(talk.user)) return html`<p>${texts.ofTeacher}</p>${opener}`;
   return html`<p>${texts.unprotected}</p>
     <button class="primary" onClick=${() => talk.enter(talk.user, { protect: true })}>${texts.protect}</button>`;
 }

@@ -6,7 +6,7 @@ import { chatTexts, titleOf } from "../texts/chat.js";
 import { Channels, People, Search } from "./finders.js";
 import { Journey } from "./journey.js";
 import { ClassMenu, Menu, MessageMenu } from "./menus.js";
-import { LogOut, NewCode, OwnName, ProtectedNames } from "./names.js";
+import { LogOut, NewCode, OwnName, ProtectedNames, ProtectQuestion } from "./names.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
 
@@ -24,7 +24,7 @@ const Confirm = ({ talk, question, act }) => html`<p>${question}</p>
 const Choices = ({ choices }) => choices.map(({ label, act }) => html`<button class="chat-item" onClick=${act}><bdi>${label}</bdi></button>`);
 
 const VIEWS = { channels: Channels, people: People, search: Search, menu: Menu, class: ClassMenu, message: MessageMenu, journey: Journey, table: Table, confirm: Confirm,
-  name: OwnName, names: ProtectedNames, code: NewCode, logout: LogOut, whom: Choices, destination: Choices };
+  name: OwnName, protect: ProtectQuestion, names: ProtectedNames, code: NewCode, logout: LogOut, whom: Choices, destination: Choices };
 
 /** @param {{ talk: Talk }} props */
 export function Sheet({ talk }) {

@@ -10,7 +10,7 @@ import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
-import { codeOf, disownCode, keepCode, unconfirmed, useCluster } from "./codes.js";
+import { codeOf, keepCode, setLeftOpen, shelveCode, unconfirmed, useCluster } from "./codes.js";
 import { Conversations, isForReader } from "./conversations.js";
 import { Drafts, FOR_CONCEALED } from "./drafts.js";
 import { Hidden } from "./hidden.js";
@@ -422,14 +422,14 @@ export class Talk {
 
   // What the user does.
 
-  /** @param {string} name @param {{ protect?: boolean, code?: string }} how `code` was typed @returns {Promise<Failure>} */
-  async enter(name, { protect = false, code = "" } = {}) {
+  /** @param {string} name @param {import("./types.js").LoginOptions} how @returns {Promise<Failure>} */
+  async enter(name, { protect = false, code = "", asksFirst = false, leavesOpen = false } = {}) {
     this.#isEntering = true;
     const known = code || codeOf(name);
-    let answer = await (protect || code ? this.#protect(name, code) : this.#enter(name));
+    let answer = await (protect || code ? this.#protect(name, code, asksFirst && !code) : this.#enter(name));
     if (answer.rule === "name_freed") {
       answer = await this.ask("enter", { user: name, name_code: "" });
-      if (!answer.error) disownCode(name);
+      if (!answer.error) shelveCode(name);
     }
     this.#isEntering = false;
     if (answer.error) {
@@ -437,7 +437,8 @@ export class Talk {
       this.report(answer);
       return { ...answer, error: this.notice };
     }
-    finishSwitch(answer.user);
+    if (leavesOpen || codeOf(answer.user)) setLeftOpen(answer.user, !codeOf(answer.user));
+    finishSwitch(this, answer.user);
     if (answer.user !== this.user) this.#become(answer.user);
     this.#hasEntered = !answer.partial;
     const isFresh = !known && this.right === "chat"; // any other page may be on a projector
@@ -453,19 +454,33 @@ export class Talk {
     return answer;
   }
 
-  /** Log in with a code: the typed one, this browser's, or a new one. @param {string} user @param {string} typed */
-  async #protect(user, typed) {
+  /** Log in with a code: the typed one, this browser's, or a new one. @param {string} user @param {string} typed @param {boolean} asksFirst */
+  async #protect(user, typed, asksFirst) {
     let code = typed || codeOf(user) || codeOf(unconfirmed(user));
     if (!code) {
       const made = await this.ask("code");
       if (made.error) return made;
       keepCode(unconfirmed(user), (code = made.name_code));
     }
-    const answer = await this.ask("enter", { user, name_code: code, protect: true });
+    const answer = await this.ask("enter", { user, name_code: code, protect: true, asks_first: asksFirst });
     if (answer.has_code) keepCode(answer.user, code);
     // The code of a refused name stays: a request for the name may be waiting with it.
-    if (!PASSING.includes(answer.code) && answer.rule !== "name_protected") keepCode(unconfirmed(user), "");
+    if (!PASSING.includes(answer.code) && !["name_protected", "name_in_use"].includes(answer.rule)) keepCode(unconfirmed(user), "");
     return answer;
+  }
+
+  /** Open the user's name to anybody, such as their own program. */
+  async unprotect() {
+    const { user } = this;
+    this.change({ sheet: null });
+    this.#isEntering = true; // a request that still has the code must not log the user out
+    const { error } = await this.attempt("unprotect");
+    this.#isEntering = false;
+    if (error) return;
+    shelveCode(user);
+    setLeftOpen(user, true);
+    this.change({ notice: nameTexts().unprotected, freshCode: "" });
+    await this.sync();
   }
 
   /** Log out, and forget the name's code. Before that, the user can note it down. */

@@ -118,12 +118,23 @@ export interface JourneyStep {
 /** What is shown over the conversation. */
 export type Sheet =
   | { kind: "channels" | "people" | "menu" | "class" | "name" | "names" | "logout" }
+  | { kind: "protect"; user: string }
   | { kind: "code"; user: string; code: string }
   | { kind: "search"; text?: string }
   | { kind: "message" | "journey"; message: Message }
   | { kind: "table"; table: Table }
   | { kind: "whom" | "destination"; choices: Choice[] }
   | { kind: "confirm"; question: string; act: () => unknown };
+
+export interface LoginOptions {
+  protect?: boolean;
+  /** A code that the user has typed. */
+  code?: string;
+  /** Whether to fail with the rule `name_in_use`, instead of protecting a name that exists unprotected. */
+  asksFirst?: boolean;
+  /** Whether the user has declined the protection, which this browser then remembers. */
+  leavesOpen?: boolean;
+}
 
 export interface Choice {
   label: string;

@@ -10,6 +10,14 @@ const en = {
   unprotected: "Without protection, anybody can use your name and read your direct messages.",
   protectLater: "The teacher can protect it for you later.",
   enterUnprotected: "Enter without protection",
+  /** @param {string} user */
+  protectExisting: (user) => `Protect the name ${user}, so that only you can use it?`,
+  unprotect: "Open my name",
+  /** @param {string} user */
+  reallyUnprotect: (user) =>
+    `Open the name ${user}? Anybody, including your own program, can then use it and read its new direct messages. Earlier private messages stay private.`,
+  /** @param {string} user */
+  withdrawn: (user) => `${user} had no messages, so that name was removed from the list of users.`,
   code: "Code for this name",
   whereIsCode:
     "The code was shown when you protected the name: look in your notes, in your password manager, or on another device under Menu → My name.",
@@ -78,6 +86,11 @@ const pt = {
   unprotected: "Sem proteção, qualquer pessoa pode usar o seu nome e ler as suas mensagens diretas.",
   protectLater: "O professor pode protegê-lo para você depois.",
   enterUnprotected: "Entrar sem proteção",
+  protectExisting: (user) => `Proteger o nome ${user}, para que só você possa usá-lo?`,
+  unprotect: "Liberar meu nome",
+  reallyUnprotect: (user) =>
+    `Liberar o nome ${user}? Qualquer um, inclusive o seu programa, poderá usá-lo e ler as novas mensagens diretas. As mensagens privadas anteriores continuam privadas.`,
+  withdrawn: (user) => `${user} não tinha mensagens, por isso esse nome saiu da lista de usuários.`,
   code: "Código deste nome",
   whereIsCode:
     "O código apareceu quando você protegeu o nome: procure nas suas anotações, no gerenciador de senhas ou em outro aparelho, em Menu → Meu nome.",
