@@ -144,7 +144,8 @@ class Group:
         self.missed.update(SERVERS.keys() - self._workers.keys())
         for _copy in range(1 + ("publishes twice" in self.mistakes)):
             self._publish(server, b"geral", text=fields["text"])
-        self._publish(server, b"replica", op="replicate", source=server, room="geral", text=fields["text"])
+        for _copy in range(6 if "copies in a loop" in self.mistakes else 1):
+            self._publish(server, b"replica", op="replicate", source=server, room="geral", text=fields["text"])
         return {"status": "ok"}
 
     def _publish(self, server, topic, **fields):

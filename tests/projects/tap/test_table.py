@@ -82,6 +82,15 @@ def publishes_twice(group):
     group.mistakes.add("publishes twice")
 
 
+def copies_in_a_loop(group):
+    group.mistakes.add("copies in a loop")
+
+
+def corrects_in_the_wrong_unit(group):
+    keeps_its_clock(group)
+    group.offsets["s2"] = 7e6
+
+
 def refuses(group):
     group.mistakes.add("s2 refuses")
 
@@ -100,6 +109,8 @@ def echoes_the_clock(group):
         (misses_a_channel, "channels", "s3 does not list the channel “nova”, which s1 has listed for 15 s."),
         (is_not_copied, "lacks", "Accepted messages that were not seen to reach s3: "),
         (publishes_twice, "receipts", "ana receives each chat message 2 times."),
+        (copies_in_a_loop, "receipts", "s1 receives each chat message 6 times."),
+        (corrects_in_the_wrong_unit, "clock", "s2's clock is 7000000 s ahead of s1's"),
         (refuses, "refused", "s2 keeps refusing messages for “geral”, which s"),
         (echoes_the_clock, "lamport", "s2's Lamport timestamp dropped"),
     ],

@@ -2,15 +2,17 @@
 
 Each stage is incremental, uses bounded memory and depends only on the previous one:
 
-    wire → conversations, delivery → formats → hosts, meaning → findings → journaling
+    wire → conversations, delivery → formats → hosts, meaning → findings, table → journaling
 
 `tap.Tap` connects the stages. `survey` makes an extra pass first if a file has *late* connections (opened before the
-capture) or programs that share an address. `live` does the same for a stream. Only `files`, `live` and
-`recent_events` open files; nothing here uses sockets or threads.
+capture) or programs that share an address. `live` reads a stream, in which `owners` asks the operating
+system (`processes`) whose each socket is. Only `files`, `live` and `recent_events` open files; nothing here uses
+sockets or threads.
 
 Terminology:
 
 - host: a program in a capture.
+- loose socket: a socket whose program is unknown.
 - hop: a message on one connection; a brokered request has two.
 - leaf, path: one value in a decoded message, and the keys that lead to it.
 - kind: a program's own name for a message (`entrar`). Its *shape* is what all such messages share, and its *purpose*

@@ -39,6 +39,10 @@ PROMPT_SECONDS = 1.0
 RECEIPT_SECONDS = 10.0
 """A publication belongs to a request with the same text that is at most this old."""
 
+Reader = int | Host
+"""A subscriber's connection, by its number, or a server that gets copies. Connections count separately, because one
+program may hold several bots."""
+
 
 @dataclass(eq=False, slots=True)
 class Post:
@@ -51,8 +55,8 @@ class Post:
     accepted_at: float = 0.0
     serial: int = 0
     """Counts the accepted posts, from 1."""
-    receipts: dict[int, int] = field(default_factory=dict)
-    """How often it was published on each subscriber's connection."""
+    receipts: dict[Reader, int] = field(default_factory=dict)
+    """How often it reached each reader."""
     last_loose_arrival: float = 0.0
     newest_loose_socket: float = 0.0
     """When it last reached a loose socket, and when the newest such socket was opened; or 0."""
@@ -114,20 +118,21 @@ class Posts:
     def is_followed(self, post: Post) -> bool:
         return post.id in self._by_id
 
-    def count_receipt(self, hop: WireMessage) -> Post | None:
-        """Count a publication that reaches a subscriber, and return its post. Of several recent posts with the same
-        text and channel, take the one that has reached this subscriber least often."""
-        texts = dict.fromkeys((text[:TEXT_MAX] for text in content_of(hop).texts), 1)
-        channel = self._meaning.channel(hop)
-        candidates = [
-            post
-            for text in self._posted_texts(texts)
-            for post in takewhile(lambda post: hop.time - post.time < RECEIPT_SECONDS, reversed(self._by_text[text]))
-            if post.channel == channel
-        ]
-        post = min(candidates, key=lambda post: post.receipts.get(hop.connection, 0), default=None)
+    def count_receipt(self, hop: WireMessage, reader: Reader) -> Post | None:
+        """Count a message that brings one post to a reader, and return that post. Of several recent posts with the same
+        text, take the one that has reached this reader least often."""
+        counts = self._posted_texts(_text_counts(hop))
+        if sum(counts.values()) != 1 or not all(counts):
+            return None
+        same_text = reversed(self._by_text[next(iter(counts))])
+        candidates = list(takewhile(lambda post: hop.time - post.time < RECEIPT_SECONDS, same_text))
+        # The same text may be published on two topics, such as those of a direct message's sender and recipient.
+        if isinstance(reader, int):
+            channel = self._meaning.channel(hop)
+            candidates = [post for post in candidates if post.channel == channel]
+        post = min(candidates, key=lambda post: post.receipts.get(reader, 0), default=None)
         if post is not None:
-            post.receipts[hop.connection] = post.receipts.get(hop.connection, 0) + 1
+            post.receipts[reader] = post.receipts.get(reader, 0) + 1
         return post
 
     def note_hidden_copies(self) -> None:

@@ -22,10 +22,10 @@ from coreto.projects.tap.conversations import Conversations, Direction
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.coverage import count_examined, describe_unexamined
 from coreto.projects.tap.crash_logs import SEARCHED_LINES, with_error
+from coreto.projects.tap.departures import Departures
 from coreto.projects.tap.findings.dispatcher import Watchers
 from coreto.projects.tap.findings.listing import Findings, Key
 from coreto.projects.tap.findings.lookups import LookupWatcher
-from coreto.projects.tap.findings.programs import CRASH_SECONDS
 from coreto.projects.tap.formats.census import FormatCounts
 from coreto.projects.tap.formats.protobuf import Protobuf
 from coreto.projects.tap.formats.schema import Schema
@@ -47,19 +47,17 @@ from coreto.projects.tap.summary import (
 )
 from coreto.projects.tap.survey.sharing import SharedAddresses
 from coreto.projects.tap.table.program_table import ProgramTable, outline_of
+from coreto.projects.tap.unread import UnreadHosts
 from coreto.projects.tap.wire.dns import read_lookup
 from coreto.projects.tap.wire.network import Flow, Network, write_address
 from coreto.projects.tap.wire.packets import PacketReader
-from coreto.projects.tap.wire.tcp import Connections, Stream, connection_error
-from coreto.projects.tap.wire.zmtp import UNKNOWN_SOCKET
+from coreto.projects.tap.wire.tcp import Connections, Stream
 from coreto.texts import _
 
 CHECK_SECONDS = 0.5
 """Seconds of the capture between two checks for what has not happened."""
 TABLE_SECONDS = 1.0
 """Seconds of the capture between two comparisons of the table's cells."""
-GAP_SECONDS = 20.0
-"""For this long after lost packets, a missing message proves nothing about the programs of that connection."""
 EAGER_HOSTS = 40
 """With more hosts than this, roles are inferred only at each check, and not with each new connection."""
 LINE_CHARACTERS_MAX = 2000
@@ -118,26 +116,26 @@ class Tap:
             self._hosts, Protobuf(protos), corrections.format, self, self._packet_time, self._owners
         )
         self._connections = Connections(self._conversations, self._hosts.layout.late.get)
+        self._unread_hosts = UnreadHosts(self._hosts, self._connections)
         self._network = Network(self._connections.on_segment, self._on_lookup, self._unread)
         self._sources: dict[Hashable, PacketReader] = {}
         self._findings = Findings(self._on_finding)
-        self._watchers = Watchers(self._findings, self._hosts, self._has_unread, self.meaning)
+        self._watchers = Watchers(self._findings, self._hosts, self._unread_hosts.has_unread, self.meaning)
         self._posts = Posts(self.meaning)
-        self._table = ProgramTable(self._findings, self._hosts, self.meaning, self._posts, self._has_unread)
+        self._table = ProgramTable(
+            self._findings, self._hosts, self.meaning, self._posts, self._unread_hosts.has_unread
+        )
         self._table_outline: Hashable = None
         self._compared_at = 0.0
         self._excused_until = 0.0
         """The end of a pause in which the programs could not run, until the capture has reached it."""
         self._is_preview = layout is not None
-        self._departed: set[Host] = set()
-        """In a capture: the programs whose end the journal has, and that have not come back."""
+        self._departures = Departures(self._hosts, self._watchers.coordinators, self._write_event)
         self._formats = FormatCounts()
         self._log_lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=SEARCHED_LINES))
         self._start_times: dict[str, float] = {}
         self._lookups = LookupWatcher(self._findings, self._hosts)
         self.sharing = SharedAddresses()
-        self._hosts_with_unread: set[Host] | None = None
-        """The cache of `_has_unread`; each check clears it."""
         self._stamped_count = 0
         """The number of messages in which a Lamport timestamp was found."""
         self._first_start = 0.0
@@ -214,7 +212,7 @@ class Tap:
             host.is_down = True
             host.ended = host.ended if host.has_hung_up else end_time
             self._watchers.coordinators.on_exit(host)
-            self._note_departure(host)
+            self._departures.note_end(host)
 
     def excuse_pause(self, until: float) -> None:
         """Note that the computer slept. Nothing that was due before `until`, on the capture's clock, is overdue."""
@@ -345,7 +343,7 @@ class Tap:
             # It has sent before, and this is its only connection: it has probably started again.
             if self._journal and host.connections <= 1 and host.sent:
                 self._journal.restart(host)
-            self._note_return(host)
+            self._departures.note_return(host, self._connections.now)
         if self._journal and len(self._hosts.all) <= EAGER_HOSTS:
             self._update_roles(self._connections.now)
 
@@ -355,7 +353,7 @@ class Tap:
 
     def on_gap(self) -> None:
         self._posts.note_hidden_copies()
-        self._hosts_with_unread = None
+        self._unread_hosts.refresh()
         self._excuse(self._connections.now)
 
     def on_broken_off(self, client_stream: Stream) -> None:
@@ -399,7 +397,7 @@ class Tap:
                     self._watchers.on_lower_stamp("clock_ignored", message, read_before.stamp, stamp)
 
     def _on_election_topic(self, message: WireMessage) -> None:
-        self._note_departures(message.time)  # an election may take less time than there is between two checks
+        self._departures.check(message.time)  # an election may take less time than there is between two checks
         if (announcement := self._watchers.coordinators.on_election_topic(message)) is None:
             return
         event = CoordinatorNamed(
@@ -432,7 +430,7 @@ class Tap:
         """Bring the inferences up to date, and let the watchers look for what has not happened by `now`."""
         self._last_check_at = now
         self._now = max(self._now, now)
-        self._hosts_with_unread = None
+        self._unread_hosts.refresh()
         if self._is_over:
             self._lamport.infer()
         self.end_processes(now)
@@ -449,7 +447,7 @@ class Tap:
         )
         self._compare_table(now)
         self._findings.report()
-        self._note_departures(now)
+        self._departures.check(now)
         if self._journal:
             self._journal.guess("lamport", self._lamport.field or "", self._lamport_reason(), now)
             reason = "corrected" if self._corrections.format else "decoded"
@@ -486,29 +484,7 @@ class Tap:
             if self._journal and not part.is_socket:
                 self._journal.restart(host)
                 self._journal.merge_hosts(part, host, time)
-            self._note_return(host)
-
-    def _note_departures(self, now: float) -> None:
-        """In a capture, write the end of each program that has hung up while others ran on. No container engine reports
-        it there."""
-        if self._hosts.is_live:
-            return
-        if coordinator := self._watchers.coordinators.dead_coordinator(now):
-            self._note_departure(coordinator)
-        if any(host.connections for host in self._hosts.all):
-            for host in self._hosts.all:
-                if not (host.is_running or host.is_socket) and now - host.ended >= CRASH_SECONDS:
-                    self._note_departure(host)
-
-    def _note_departure(self, host: Host) -> None:
-        if host not in self._departed:
-            self._departed.add(host)
-            self._write_event(RoleEnded(role=OUTSIDE, name=host.name, reason="disconnected"), OUTSIDE, host.ended)
-
-    def _note_return(self, host: Host) -> None:
-        if host in self._departed and host.is_running:
-            self._departed.remove(host)
-            self._write_event(RoleStarted(role=OUTSIDE, name=host.name), OUTSIDE, self._connections.now)
+            self._departures.note_return(host, self._connections.now)
 
     def _update_roles(self, time: float) -> None:
         if self._hosts.is_stale:
@@ -520,37 +496,6 @@ class Tap:
             if self._journal:
                 for host in self._hosts.all:
                     self._journal.host(host, time)
-
-    def _has_unread(self, host: Host) -> bool:
-        """Whether a host has a connection that could not be read. Then a missing message proves nothing."""
-        if self._hosts_with_unread is None:
-            # `midstream` is a connection that began before the capture and was not read. Once the late ZeroMQ
-            # connections are read, or if there are none, it belongs to another program, such as a browser, and hides no
-            # message.
-            are_old_connections_read = self._hosts.layout.late or not self.is_late
-            harmless_errors = ("", "other", "midstream") if are_old_connections_read else ("", "other")
-            streams = [
-                stream
-                for stream in self._connections.streams()
-                if connection_error(stream) not in harmless_errors and not self._has_recovered(stream)
-            ]
-            ends = [end for stream in streams for end in (stream.flow.source, stream.flow.target)]
-            self._hosts_with_unread = {
-                known_host for end in ends if (known_host := self._hosts.by_address(write_address(end)))
-            }
-            if any(self._hosts.is_shared(write_address(end)) for end in ends):
-                self._hosts_with_unread |= {other for other in self._hosts.all if other.is_socket or other.addresses}
-        return host in self._hosts_with_unread
-
-    def _has_recovered(self, stream: Stream) -> bool:
-        """Whether a connection's only trouble is a gap that no longer matters. A lost subscription always does."""
-        for either_stream in (stream, stream.reverse):
-            if either_stream.zmtp.error or either_stream.is_waiting or either_stream.first_sequence is None:
-                return False
-            may_subscribe = either_stream.zmtp.socket in ("SUB", "XSUB", UNKNOWN_SOCKET)
-            if either_stream.resumed_at and (may_subscribe or self._now - either_stream.resumed_at < GAP_SECONDS):
-                return False
-        return True
 
     def _lamport_reason(self) -> str:
         return "unread" if self._lamport.reason == "none" and self._formats.is_unread else self._lamport.reason

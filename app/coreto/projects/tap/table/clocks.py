@@ -9,7 +9,8 @@ from operator import attrgetter
 
 from coreto.journal.table_events import Cell
 from coreto.projects.tap.findings.listing import Case, Key
-from coreto.projects.tap.meaning.content import Leaf, content_of, seconds_of
+from coreto.projects.tap.formats.payloads import is_numbered
+from coreto.projects.tap.meaning.content import Leaf, Path, content_of, scale_of, seconds_of
 from coreto.projects.tap.meaning.reading import Meaning
 from coreto.projects.tap.message import Host, WireMessage
 from coreto.projects.tap.table.row import Comparison, Onset, Pace, TableRow, can_compare
@@ -18,6 +19,7 @@ ZONE_SECONDS = 900
 """Time zones differ by multiples of this. A timestamp in text may be in any zone, so only the remainder counts."""
 TOLERANCE_SECONDS = 1.0
 """Clocks that are no further apart agree."""
+OFFSET_MAX = 1e18
 SAMPLE_SECONDS = 0.2
 SAMPLES_KEPT = 3
 """A cell is the median of this many messages, because one may have been delayed, or may quote an older time."""
@@ -43,6 +45,8 @@ class ClockRow(TableRow):
         self.pace = Pace()
         """That of the requests for the time."""
         self._samples: dict[Host, deque[Cell]] = defaultdict(lambda: deque(maxlen=SAMPLES_KEPT))
+        self._fields: dict[Host, tuple[Path, float]] = {}
+        """Where each program has its timestamp, and in how many units per second."""
         self._has_whole_seconds = False
         self._spread_at_onset = 0.0
 
@@ -53,8 +57,7 @@ class ClockRow(TableRow):
             return
         echoed_values = content_of(message.request).fields.values() if message.request else ()
         own_times = (leaf for leaf in content_of(message).times if not (leaf.is_listed or leaf.value in echoed_values))
-        leaf = next(own_times, None)
-        offset = seconds_ahead(leaf, message.time) if leaf else None
+        offset = self._offset_of(message, next(own_times, None))
         if offset is None:
             return
         # A timestamp in whole seconds was rounded down by up to a second.
@@ -65,6 +68,20 @@ class ClockRow(TableRow):
             samples.clear()
         samples.append(Cell(round(offset, 1) + 0.0, message.time, message.id))  # adding 0.0 turns -0.0 into 0.0
         self.cells[message.sender] = sorted(samples, key=attrgetter("value"))[len(samples) // 2]
+
+    def _offset_of(self, message: WireMessage, leaf: Leaf | None) -> float | None:
+        if leaf is not None:
+            if isinstance(leaf.value, int | float) and (scale := scale_of(leaf.value, message.time)):
+                self._fields[message.sender] = leaf.path, scale
+            return seconds_ahead(leaf, message.time)
+        # A clock that is days off, as after a correction in the wrong unit, no longer looks like a time.
+        path, scale = self._fields.get(message.sender, (None, 1.0))
+        value = content_of(message).fields.get(path) if path else None
+        if not isinstance(value, int | float) or not abs(value) < OFFSET_MAX * scale:
+            return None
+        is_echo = message.request is not None and value in content_of(message.request).fields.values()
+        # Fields without names, as in Protobuf, mean something else in each type of message.
+        return None if is_echo or not value or is_numbered(".".join(path or ())) else value / scale - message.time
 
     def compare(self, servers: Sequence[Host], now: float) -> Comparison:
         cells = self._current(servers)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Hashable, Sequence
 from msgspec.structs import replace
 
 from coreto.journal.table_events import Cell, Row, Table
-from coreto.projects.tap.chat_message_paths import Posts
+from coreto.projects.tap.chat_message_paths import Posts, Reader
 from coreto.projects.tap.findings.listing import Findings, Key
 from coreto.projects.tap.findings.programs import GONE_SECONDS
 from coreto.projects.tap.hosts import Hosts
@@ -63,6 +63,8 @@ class ProgramTable:
     def on_message(self, message: WireMessage, act: str) -> None:
         if message.pattern == "publication":
             self._on_publication(message, act)
+        if act == "copy" and message.receiver.role == "server" and message.pattern != "reply":
+            self._count_receipt(message, message.receiver)
         if message.origin is not None or message.sender.role in ("broker", "proxy"):
             return
         if message.payload.stamp:
@@ -86,8 +88,12 @@ class ProgramTable:
     def _on_publication(self, hop: WireMessage, act: str) -> None:
         if act == "announcement" and (announcement := self._meaning.announcement(first_hop(hop))):
             self._follows.on_announcement(hop, announcement)
-        elif act == "post" and hop.receiver.role != "proxy" and (post := self._posts.count_receipt(hop)):
-            self._receipts.on_delivery(hop, post)
+        elif act == "post" and hop.receiver.role != "proxy":
+            self._count_receipt(hop, hop.connection)
+
+    def _count_receipt(self, hop: WireMessage, reader: Reader) -> None:
+        if post := self._posts.count_receipt(hop, reader):
+            self._receipts.on_delivery(hop, reader, post)
 
     def _on_reply(self, reply: WireMessage, request: WireMessage, act: str, lane: str) -> None:
         self._clock.on_message(reply)

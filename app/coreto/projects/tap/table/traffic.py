@@ -9,7 +9,7 @@ from statistics import median_low
 from typing import ClassVar
 
 from coreto.journal.table_events import Cell
-from coreto.projects.tap.chat_message_paths import Post
+from coreto.projects.tap.chat_message_paths import Post, Reader
 from coreto.projects.tap.findings.listing import Case, Key
 from coreto.projects.tap.formats.payloads import WORD_MAX
 from coreto.projects.tap.meaning.reading import Meaning
@@ -19,6 +19,8 @@ from coreto.projects.tap.table.row import SETTLE_SECONDS, Comparison, TableRow
 REPEATS_MIN = 5
 """Fewer cases may be retries, or the effect of a restart."""
 RECEIPTS_KEPT = 9
+COPIES_USUAL_MAX = 3
+"""A correct protocol may send a post this often to one server, such as to forward, to prepare and to commit it."""
 READERS_MAX = 1000
 STREAKS_MAX = 2000
 _CLIENT_ACTS = ("publish", "direct")
@@ -137,8 +139,7 @@ class RefusedRow(_CountingRow):
 
 
 class ReceiptsRow(TableRow):
-    """Counts how often a post is published to one subscriber. Each connection counts separately, because a program
-    may hold several bots."""
+    """Counts how often a post is published to one subscriber, or copied to one server."""
 
     name = "receipts"
     roles = ("server", "client")
@@ -146,29 +147,31 @@ class ReceiptsRow(TableRow):
 
     def __init__(self, meaning: Meaning) -> None:
         super().__init__(meaning)
-        self._deliveries: dict[int, tuple[Host, deque[tuple[Post, float, str]]]] = {}
-        """For each connection: its subscriber, and its latest posts, each with the time and id of its first receipt."""
+        self._deliveries: dict[Reader, tuple[Host, deque[tuple[Post, float, str]]]] = {}
+        """For each reader: its host, and its latest posts, each with the time and id of its first receipt."""
 
-    def on_delivery(self, hop: WireMessage, post: Post) -> None:
-        if post.receipts[hop.connection] > 1:
+    def on_delivery(self, hop: WireMessage, reader: Reader, post: Post) -> None:
+        if post.receipts[reader] > 1:
             return
-        if hop.connection not in self._deliveries and len(self._deliveries) >= READERS_MAX:
+        if reader not in self._deliveries and len(self._deliveries) >= READERS_MAX:
             del self._deliveries[next(iter(self._deliveries))]
-        _reader, posts = self._deliveries.get(hop.connection) or (None, deque(maxlen=RECEIPTS_KEPT))
-        self._deliveries[hop.connection] = hop.receiver, posts
+        # The entry moves to the end, so that a program's cell is that of its latest connection.
+        _host, posts = self._deliveries.pop(reader, None) or (None, deque(maxlen=RECEIPTS_KEPT))
+        self._deliveries[reader] = hop.receiver, posts
         posts.append((post, hop.time, hop.id))
 
     def compare(self, servers: Sequence[Host], now: float) -> Comparison:
-        comparison = Comparison(is_seen=False)
-        cases = {}
-        for connection, (host, posts) in self._deliveries.items():
-            receipts = median_low(post.receipts[connection] for post, _time, _message in posts)
-            _post, time, message = next(entry for entry in posts if entry[0].receipts[connection] == receipts)
+        comparison = Comparison(is_seen=bool(self._deliveries))
+        latest_readers = {host: reader for reader, (host, _posts) in self._deliveries.items()}
+        for host, reader in latest_readers.items():
+            _host, posts = self._deliveries[reader]
+            receipts = median_low(post.receipts[reader] for post, _time, _message in posts)
+            _post, time, message = next(entry for entry in posts if entry[0].receipts[reader] == receipts)
             self.cells[host] = Cell(receipts, time, message)
-            comparison.is_seen = True
-            if receipts > 1:
-                comparison.differing.add(host)
-            if receipts > 1 and len(posts) >= REPEATS_MIN:
-                cases[host] = Case(Key(self.code, (host,)), time, message, {"receipts": str(receipts)})
-        comparison.cases = list(cases.values())
+            # Each server may pass a copy on once, but more copies than that go round in a loop.
+            if receipts <= (1 if isinstance(reader, int) else max(len(servers), COPIES_USUAL_MAX)):
+                continue
+            comparison.differing.add(host)
+            if len(posts) >= REPEATS_MIN:
+                comparison.cases.append(Case(Key(self.code, (host,)), time, message, {"receipts": str(receipts)}))
         return comparison
