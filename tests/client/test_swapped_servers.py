@@ -1,16 +1,20 @@
 """Other servers take over while the broker, and so the connection, stays."""
 
+from contextlib import suppress
+
 import msgpack
 import pytest
 
+from coreto import LocalCluster
 from coreto.client.chat import NetworkChat
 from coreto.client.client import Client
-from coreto.client.errors import TimedOutError, UnsupportedError
+from coreto.client.errors import RefusedError, TimedOutError, UnsupportedError
 from coreto.commands.interpreter.execute import execute
 from coreto.commands.session import ChatSession
 from coreto.core.client import identity
 from coreto.core.settings import Settings
 from coreto.wire.name_codes import new_code
+from coreto.wire.request_readers import READERS
 from tests.support.student_system import StudentSystem
 
 pytestmark = pytest.mark.processes
@@ -50,6 +54,15 @@ def test_write_is_not_repeated_to_a_students_server_that_replaced_coretos():
         with pytest.raises(TimedOutError):
             client.publish("ana", "geral", "oi")
         assert len(system.receivers_of("publish")) == 1
+
+
+def test_no_reply_of_coretos_servers_is_taken_for_a_students():
+    with LocalCluster(servers=1) as cluster, cluster.client() as client:
+        client.login("ana")
+        for service in (*READERS, "nonsense"):
+            with suppress(RefusedError):
+                client.ask(service, user="ana", name="s9")
+            assert client._directory.has_coreto_servers, service
 
 
 def test_open_chat_follows_each_swap():

@@ -236,6 +236,15 @@ def test_mistyped_name_is_withdrawn_when_its_owner_leaves_it(reachable, terminal
     assert not person.session.memory.codes.has_code("BiaSouza")
 
 
+def test_repeated_login_asks_to_protect_a_name_that_the_teacher_has_freed(reachable, terminal, cluster):
+    bia = terminal("bia", "10.0.0.1")
+    bia.sees("You are in geral")
+    with connect(cluster, "") as teacher:
+        teacher.moderate("free", user="bia")
+    answer(bia, "/login bia", QUESTION)
+    answer(bia, "", "The name bia is protected")
+
+
 def test_script_uses_the_saved_code_and_leaves_it_there(reachable, terminal, cluster):
     bia = terminal("bia", "10.0.0.1")
     bia.sees("You are in geral")

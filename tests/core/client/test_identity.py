@@ -20,7 +20,7 @@ def coretos(cluster="one"):
 
 def greet(identity, request, reply, now=0.0):
     assert identity.admit(request, now).token == GREETING_TOKEN
-    identity.on_reply(reply)
+    identity.on_reply(b"1", reply)
     return identity.on_greeted(reply, now)
 
 
@@ -28,7 +28,7 @@ def greet(identity, request, reply, now=0.0):
 def known():
     identity = Identity()
     assert identity.admit(PLAIN, 0.0) == PLAIN
-    identity.on_reply(coretos())
+    identity.on_reply(b"1", coretos())
     return identity
 
 
@@ -56,12 +56,12 @@ def test_greeting_on_a_new_connection_decides_what_is_sent(request_, reply, sent
 def test_busy_connection_needs_no_further_greeting(known):
     for second in range(60):
         assert known.admit(WITH_CODE, second) == AS_SENT
-        known.on_reply({"epoch_id": "one-s1"})
+        known.on_reply(b"1", {"epoch_id": "one-s1"})
 
 
 @pytest.mark.parametrize("reply", [STRANDED, STUDENTS, {"epoch_id": "two-s1"}])
 def test_code_waits_again_after_a_sign_of_other_servers(known, reply):
-    known.on_reply(reply)
+    known.on_reply(b"1", reply)
     assert greet(known, WITH_CODE, coretos("two")).requests == [PLAIN]
 
 
@@ -79,5 +79,5 @@ def test_held_requests_share_one_greeting():
     identity = Identity()
     assert identity.admit(PLACES, 0.0).token == GREETING_TOKEN
     assert identity.admit(WITH_CODE, 0.1) is None
-    identity.on_reply(coretos())
+    identity.on_reply(b"1", coretos())
     assert identity.on_greeted(coretos(), 0.2).requests == [PLACES, AS_SENT]

@@ -29,6 +29,7 @@ from coreto.commands.names.protection import (
     log_in,
     log_out_before_switch,
     login_line,
+    name_greeting,
     privacy_of,
     remove_saved_code,
     show_fresh_code,
@@ -97,7 +98,10 @@ def _log_in_with(session: ChatSession, user: str, code: str) -> Done | Messages:
     # For a person, restore the conversations, unless this login only repeats the current one.
     if session.opens_conversations and not (session.open_conversation and session.read_sync.is_on):
         return resume_conversations(session, receipt.index)
-    return Done(_("You are logged in as {user}.", user=user))
+    text = _("You are logged in as {user}.", user=user)
+    if session.is_at_terminal and session.read_sync.is_on and not session.chat.codes.of(user):  # it may have been freed
+        text = " ".join([text, name_greeting(session, is_first=False)]).rstrip()
+    return Done(text)
 
 
 @command("/logout", N_("log out"), "/logout", also="deslogar", browser="chat", has_browser_version=True)

@@ -197,6 +197,7 @@ def _log_in_with_code(session: ChatSession, user: str, code: str) -> Mapping[str
         if refusal.code not in _FINAL_REFUSALS:
             raise
         session.chat.codes.forget(user)
+        session.name_dialogue.offered_users.discard(user)  # the teacher may have freed it since the last question
         return None
     _save_code(session, user, code)
     return reply
@@ -245,7 +246,7 @@ def remove_saved_code(session: ChatSession, user: str) -> str:
 def _cluster_id(session: ChatSession) -> str:
     """Return the id of the cluster that has answered last."""
     server_list = session.chat.directory.latest
-    return server_list.cluster if server_list else session.cluster.cluster
+    return (server_list.cluster if server_list else "") or session.cluster.cluster
 
 
 def name_greeting(session: ChatSession, *, is_first: bool) -> str:

@@ -15,6 +15,7 @@ from coreto.core.chat.message_cache import CachedMessage
 from coreto.core.chat.replies import is_readable
 from coreto.core.chat.stored_messages import MessageLocation
 from coreto.core.consensus.log import ReplicatedLog
+from coreto.core.interfaces import Key
 from coreto.wire.services import History
 
 SCANNED_MAX = 2_000
@@ -34,8 +35,8 @@ def is_earlier_mail(row: dict[str, Any], reader: str, chat: Chat) -> bool:
 def visible_messages(request: History, chat: Chat, log: ReplicatedLog) -> Iterator[CachedMessage]:
     """Yield the messages between `user` and `peer` that are no earlier mail. Without `after`, the newest is first."""
     pair = tuple(sorted((request.user, request.peer)))
-    after = () if request.after is None else (*pair, request.after)
-    before = () if request.before is None else (*pair, request.before)
+    after: Key = () if request.after is None else (*pair, request.after)
+    before: Key = () if request.before is None else (*pair, request.before)
     is_newest_first = request.after is None
     for _scan in range((request.limit + SCANNED_MAX) // ROWS_PER_SCAN):
         rows = chat.tables.scan(

@@ -19,7 +19,7 @@ from typing import Any, Literal, NamedTuple
 
 from coreto.wire.name_codes import NAME_CODE
 from coreto.wire.server_list import SERVER_LIST_KEY
-from coreto.wire.services import WRITES
+from coreto.wire.services import READS, WRITES
 
 ServerKind = Literal["unknown", "coreto", "course"]
 """Whose servers answer: Coreto's, or a student's, which know only the course's assignment."""
@@ -67,7 +67,7 @@ class Release(NamedTuple):
 
 
 def kind_of(reply: Mapping[str, Any]) -> ServerKind:
-    """Return who has sent a reply. Pass an empty one if it was unreadable."""
+    """Return who has answered a chat request or `status`. Pass an empty reply if it was unreadable."""
     if "epoch_id" in reply or SERVER_LIST_KEY in reply:
         return "coreto"
     is_from_broker = reply.get("code") in _OUTAGES
@@ -87,6 +87,8 @@ class Identity:
         self._owes_write_reply = False
         self._held: deque[Outgoing] = deque(maxlen=HELD_MAX)
         self._greeted_at = -inf
+        self._admin_tokens: deque[bytes] = deque(maxlen=HELD_MAX)
+        """The latest requests such as `election`, whose replies have no `epoch_id` even from Coreto's servers."""
 
     def admit(self, request: Outgoing, now: float) -> Outgoing | None:
         """Return what to send now: the request, a greeting in its place, or nothing."""
@@ -98,16 +100,18 @@ class Identity:
         self._greeted_at = self._sent_at = now
         return Outgoing(GREETING_TOKEN, *GREETING)
 
-    def on_reply(self, reply: Mapping[str, Any]) -> None:
-        """Learn from any reply, while it still has its list of servers."""
-        self._owes_write_reply = False
+    def on_reply(self, token: bytes, reply: Mapping[str, Any]) -> ServerKind:
+        """Learn from any reply, while it still has its list of servers. Return whose servers it shows."""
         kind = kind_of(reply)
+        if kind == "course" and token in self._admin_tokens:
+            return "unknown"
+        self._owes_write_reply = False
         if kind == "unknown":
             # No server has answered the broker, so others may be next. Coreto's broker marks its errors as `final` if
             # it serves students' servers; otherwise it serves only Coreto's.
             self._kind = "unknown" if reply.get("final") else "coreto"
             self._cluster = None
-            return
+            return kind
         self._kind = kind
         server_list = reply.get(SERVER_LIST_KEY)
         is_trust_unbroken = self._sent_at < self._trusted_until
@@ -118,6 +122,7 @@ class Identity:
         self._epoch_id = reply.get("epoch_id")
         # Count from the request, because an idle client may read a reply long after it has arrived.
         self._trusted_until = self._sent_at + TRUST_SECONDS
+        return kind
 
     def on_greeted(self, reply: Mapping[str, Any], now: float) -> Release:
         """Decide about the held requests. Call this after `on_reply`, for the reply to a greeting."""
@@ -160,7 +165,10 @@ class Identity:
     def _as_sent(self, request: Outgoing, now: float) -> Outgoing:
         """Note that a request leaves, and return it without a code that is not meant for these servers."""
         self._sent_at = now
-        self._owes_write_reply |= request.service in WRITES
+        if request.service in WRITES:
+            self._owes_write_reply = True
+        elif request.service not in READS:
+            self._admin_tokens.append(request.token)
         if NAME_CODE not in request.data:
             return request
         data = dict(request.data)

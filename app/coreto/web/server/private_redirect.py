@@ -66,7 +66,8 @@ class _Handler(BaseHTTPRequestHandler):
 
 def _is_other_account(client_port: int, server_port: int) -> bool:
     """Under WSL, the browser's socket is root's, or isn't listed because it belongs to Windows."""
-    assert sys.platform != "win32"
+    if sys.platform == "win32":
+        return False
     for table in _SOCKET_TABLES:
         rows = []
         with suppress(OSError):  # a kernel without IPv6
