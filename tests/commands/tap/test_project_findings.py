@@ -13,7 +13,9 @@ def findings_of(wire):
 
 def test_empty_findings_list_shows_what_was_examined():
     answer = findings_of(System().chat().wire)
-    assert answer.startswith("No problems were found in the traffic examined. Examined: connections 12, replies 30,")
+    assert answer.startswith("Findings: 0. Agree: clock offset, rank,")
+    assert "Never seen: follows," in answer
+    assert "Examined: connections 12, replies 30," in answer
 
 
 def test_project_without_messages_is_not_reported_as_healthy():

@@ -88,7 +88,7 @@ def test_table_follows_the_timeline_and_a_cell_leads_to_its_message(browser, tmp
         assert texts(page, "[data-row=rank] .differs") == ["2", "2"]
         page.locator("[data-row=rank] button").last.click()
         expect(page.locator(".tap-message h2")).to_have_text("reference → s3")
-        press(page, "Home")
+        page.get_by_role("slider").fill("0")
         expect(page.locator("h1")).not_to_contain_text("disagree")
 
 
@@ -104,7 +104,7 @@ def test_renamed_program_keeps_one_box_and_loose_sockets_are_not_counted(browser
         press(page, "End")
         expect(page.locator("h1")).to_contain_text("2 programs")
         assert sorted(texts(page, ".node")) == ["(sockets)", "REQ:5555", "s1"]
-        expect(page.locator("[data-tab=logs], [data-tab=chat]")).to_have_count(0)
+        expect(page.locator("[data-tab=logs], [data-tab=chat], .node.unknown")).to_have_count(0)
 
 
 def test_tabs_are_accessible_and_fit_a_phone(browser, address):

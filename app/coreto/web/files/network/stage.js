@@ -55,7 +55,8 @@ function Node({ name, box, named }) {
   const isNamed = named.includes(name);
   const isTall = box.height > 2;
   const hasPart = role.life !== "up" || role.contact === "silent" || (role.kind === "server" && page.state.source.hasParts);
-  return html`<button class="node ${lookOf(role)} ${role.kind} ${isTall ? "" : "flat"} ${page.state.source.hasFixedRoles ? "" : "container"}" style=${styleOf(box)} title=${name}
+  const kind = role.kind === "unknown" ? "" : role.kind; // the class "unknown" means that a server does not answer
+  return html`<button class="node ${lookOf(role)} ${kind} ${isTall ? "" : "flat"} ${page.state.source.hasFixedRoles ? "" : "container"}" style=${styleOf(box)} title=${name}
     aria-pressed=${page.selected === name} data-role=${name} onClick=${() => toggleRole(name)}>
     ${(wearsRoof(role) || isNamed) && html`<${Roof} />`}<b>${!isTall && role.life !== "up" && `${partOf(role)[0]} `}${shownName(name)}</b>
     ${hasPart && html`<span class=${isTall ? partLook(role) : "unseen"}>${partOf(role)}</span>`}
