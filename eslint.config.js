@@ -16,5 +16,6 @@ export default [
     },
   },
   { files: ["app/**"], languageOptions: { globals: globals.browser } },
+  { files: ["**/*.cjs"], languageOptions: { globals: globals.node } },
   { ignores: ["app/**"], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
 ];

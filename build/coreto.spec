@@ -129,11 +129,11 @@ def is_for_exercises(module):
         return sys.version_info >= (3, 14)  # there the debugger imports them
     if package in sys.stdlib_module_names:
         return package not in ("email", "http", "multiprocessing", "sqlite3", "xml")
-    return package in ("msgpack", "msgspec", "typing_extensions")
+    return package in ("msgpack", "msgspec", "psutil", "typing_extensions")
 
 
 # What a worker itself imports, and what a solution may import: anything that `coreto` exports.
-LIST_MODULES = "from coreto import *; import coreto.exercises.workers.worker, sys; print(*sys.modules)"
+LIST_MODULES = "from coreto import *; import coreto.exercises.workers.worker, coreto.exercises.programs.program_search, sys; print(*sys.modules)"
 WORKER_MODULES = set(subprocess.check_output([sys.executable, "-c", LIST_MODULES], text=True).split())
 # Only an executable's own options can fix its hash seed. A learner's sets need a fixed one, and the servers a secret one.
 scripts = [script for script in analysis.scripts if script[0] != "exercise_entry"]

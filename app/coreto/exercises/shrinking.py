@@ -14,7 +14,7 @@ from coreto.exercises.explaining.causes import SHORT_STEPS, relevant_steps
 from coreto.exercises.judges.judge import Judge
 from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX, Crash, Fault, LinkFault, Schedule
 from coreto.exercises.planning.strikes import Strike, Victims
-from coreto.exercises.trace import FLOOD, TOO_MANY_REPORTS, Failure, Run
+from coreto.exercises.trace import FLOOD, NO_ANSWER, TOO_MANY_REPORTS, Failure, Run
 
 EXTRA_SEEDS, FAILURES_MAX = 30, 6
 """After the first failure, the search tries at most this many further seeds, and collects at most this many
@@ -23,7 +23,7 @@ SHRINK_STEPS_MIN, SHRINK_STEPS_MAX = 30_000, 100_000
 SHRINK_RUNS = 60
 """The step budget for shrinking, as a multiple of the failed run's length. It is clamped between `SHRINK_STEPS_MIN` and
 `SHRINK_STEPS_MAX`."""
-COSTLY_RULES = ("endless-loop", FLOOD, TOO_MANY_REPORTS)
+COSTLY_RULES = ("endless-loop", "memory", NO_ANSWER, FLOOD, TOO_MANY_REPORTS)
 """Kinds of failure (`Failure.rule`) whose runs are slow. After one, the search tries no further seeds."""
 
 

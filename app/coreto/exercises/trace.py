@@ -94,6 +94,10 @@ FAULT_KINDS = (StepKind.CRASH, StepKind.RESTART, StepKind.NETWORK)
 FLOOD = "flood"
 """The `Failure.rule` of a run whose traffic grows without bound."""
 TOO_MANY_REPORTS = "too-many-reports"
+NOT_JUDGED = "not-judged"
+"""The `Failure.rule` of a file that could not be read or run. It says nothing about the algorithm."""
+NO_ANSWER = "no-answer"
+"""The `Failure.rule` of a program that waits instead of answering."""
 
 
 class NodeState(NamedTuple):
@@ -128,7 +132,8 @@ class Step:
     state: NodeState | None = None
     """The node after the step. Only an inspected run records it, because that is slow."""
     lines: tuple[int, ...] = ()
-    """The solution's lines that the handler executed, in order and without repeats. Only a traced run records them."""
+    """The solution's lines that the handler executed, in order and without repeats. Only a traced run records them.
+    A program's step has only the lines of its actions, and no `callers`."""
     callers: dict[int, set[int]] | None = None
     """Maps each of `lines` to the solution lines that called its function, if any."""
 
@@ -156,7 +161,7 @@ class Failure(NamedTuple):
     evidence: tuple[Step, ...] = ()
     """The steps that the failure message refers to."""
     line: int | None = None
-    """The line in the solution, if one is to blame."""
+    """The line in the solution, if one is to blame; 0 if a program has not said which."""
     is_late: bool = False
     """Whether a goal was not met in time (liveness). Otherwise something forbidden happened (safety)."""
     texts: tuple[str, ...] = ()

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from coreto.cli import main
-from coreto.launcher.program.unpacked import system_environment
 from coreto.net import sandbox, sandbox_command
+from coreto.net.system_environment import system_environment
 from coreto.projects.check.programs.check_file import read_check_file
 from coreto.projects.check.programs.copies import copy_folder
 from coreto.projects.check.programs.network import dns_answer

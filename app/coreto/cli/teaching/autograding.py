@@ -16,8 +16,8 @@ from coreto.exercises.submissions.choice import choices_by_exercise
 from coreto.exercises.submissions.folders import name_list
 from coreto.exercises.submissions.projects import ProjectRules
 from coreto.exercises.submissions.roster import NO_NODE, Entry, graded_instead_of, with_rivals
-from coreto.exercises.trace import Failure
-from coreto.exercises.workers.class_verdicts import NOT_JUDGED, FileVerdict
+from coreto.exercises.trace import NOT_JUDGED, Failure
+from coreto.exercises.workers.class_verdicts import FileVerdict
 from coreto.journal.new_file import write_replacing
 from coreto.projects.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
 from coreto.texts import ExplainedError, _

@@ -63,7 +63,7 @@ def run_learn(options: argparse.Namespace) -> int:
     if step is None:
         return _read_file(options, [step.name for step in path])
     if step.kind == "exercise":
-        return write_starter(step.name, as_json=options.json)
+        return write_starter(step.name, options.programming_language, as_json=options.json)
     if step.kind == "lesson" and not options.json:
         offer_exercises(step.name)
     chosen = parse([*_command(step), "--lang", language, *(["--json"] * options.json)])
@@ -122,7 +122,7 @@ def _read_file(options: argparse.Namespace, step_names: list[str]) -> int:
         exercise_file = read_exercise_file(file)
         if may_have_node(exercise_file.source) and not exercise_file.seems_exercise:
             raise CommandError(_("To test an exercise, run `coreto simulate {file}`.", file=wanted), USAGE)
-        return show_own_exercise(open_exercise(exercise_file), as_json=options.json)
+        return show_own_exercise(open_exercise(exercise_file), options.programming_language, as_json=options.json)
     try:
         plan = read_own(file)
     except LessonError as error:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from coreto.cli.commands import SERVERS
 from coreto.cli.printing import fail, say
-from coreto.cli.statuses import USAGE
+from coreto.cli.statuses import USAGE, CommandError
 from coreto.texts import _
 from coreto.texts.user_text import with_home
 
@@ -30,6 +30,9 @@ def run_simulate(options: argparse.Namespace) -> int:
             "--exercise and --csv need solutions to grade. Give a file, or a folder of submissions: coreto simulate "
             "FOLDER"
         )
+        return fail(sentence, USAGE, as_json=options.json)
+    if options.solution_command is not None:
+        sentence = _("--run needs the solution's file and a command: coreto simulate FILE --run COMMAND")
         return fail(sentence, USAGE, as_json=options.json)
     if options.level is not None or options.page is not None:
         sentence = _("--level and --page are for an exercise. Name its file: coreto simulate FILE")
@@ -73,7 +76,9 @@ def _judge(options: argparse.Namespace, result_files: ResultFiles | None) -> int
         result_files.due = own.exercise
     # A single solution needs --exercise only for a teacher's file. With one of our names, the flag asks for the table.
     names_our_exercise = options.due_exercise is not None and own is None
-    if not names_our_exercise and not _is_class(options):
+    if options.solution_command is not None and _is_class(options):
+        raise CommandError(_("--run tests one file. A class can use Python, JavaScript, Go and Java."), USAGE)
+    if options.solution_command is not None or not (names_our_exercise or _is_class(options)):
         return run_exercise(options, own, result_files)
     from coreto.cli.teaching.class_table import run_class
 

@@ -13,7 +13,6 @@ from itertools import zip_longest
 from typing import Any
 
 from coreto.exercises.judges.judge import Judge
-from coreto.exercises.student_code.node_driver import NodeDriver
 from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.trace import (
     Action,
@@ -80,17 +79,50 @@ def not_repeatable(solution: Solution, action_line: int | None = None) -> Failur
     return FailureError(Failure("not-repeatable", f"{sentence} {advice}", line=action_line))
 
 
-class _Replay:
+class ReplayedComputer:
     """The `Computer` of a node that runs alone. It collects the node's actions, and delivers nothing."""
+
+    def __init__(self, judge: Judge, node: int, disk: dict[str, bytes]) -> None:
+        self._judge = judge
+        self._clock_at_start = judge.schedule.clock_at_start(node)
+        self.disk = disk
+        self.time = 0.0
+        self.actions: list[Action] = []
+
+    def send(self, send: Send) -> None:
+        self.actions.append(send)
+
+    def set_timer(self, timer: SetTimer) -> None:
+        self.actions.append(timer)
+
+    def cancel_timer(self, line: int, name: str) -> None:
+        self.actions.append(CancelTimer(line, name, was_running=False))
+
+    def store(self, store: Store) -> None:
+        self.actions.append(store)
+        self.disk = self.disk | store.packed_values
+
+    def stored_values(self) -> dict[str, bytes]:
+        return self.disk
+
+    def now(self) -> float:
+        return self._clock_at_start + self.time
+
+    def report(self, report: Report) -> None:
+        self.actions.append(report)
+
+    def workload_size(self) -> int:
+        return self._judge.workload_size
+
+
+class _Replay:
+    """Gives one node its recorded inputs."""
 
     def __init__(self, solution: Solution, judge: Judge, node: int) -> None:
         self._solution = solution
         self._judge = judge
-        self._clock_at_start = judge.schedule.clock_at_start(node)
-        self._driver = NodeDriver(solution, self, judge.schedule, node, judge.setup.get(node))
-        self._disk: dict[str, bytes] = {}
-        self._time = 0.0
-        self._actions: list[Action] = []
+        self._computer = ReplayedComputer(judge, node, {})
+        self._driver = solution.new_driver(self._computer, judge.schedule, node, judge.setup.get(node))
 
     def first_difference(self, steps: list[Step]) -> Failure | None:
         self._solution.monitor.begin_run(self._judge.schedule)
@@ -104,45 +136,21 @@ class _Replay:
 
     def _replay(self, step: Step, *, may_be_cut: bool) -> Failure | None:
         """If a crash follows the step, the record may lack the handler's last actions, and the disk its last stores."""
-        disk_before = self._disk
-        self._time, self._actions = step.time, []
+        computer = self._computer
+        disk_before = computer.disk
+        computer.time, computer.actions = step.time, []
         if error := self._driver.handle(step):
             return _failure(step, error.line)
         if may_be_cut:
-            del self._actions[len(step.actions) :]
-            self._disk = disk_before
+            del computer.actions[len(step.actions) :]
+            computer.disk = disk_before
             for action in step.actions:
                 if isinstance(action, Store):
-                    self._disk = self._disk | action.packed_values
-        for recorded, replayed in zip_longest(step.actions, self._actions):
+                    computer.disk = computer.disk | action.packed_values
+        for recorded, replayed in zip_longest(step.actions, computer.actions):
             if _effect(recorded) != _effect(replayed):
                 return _failure(step, (recorded or replayed).line)
         return None
-
-    def send(self, send: Send) -> None:
-        self._actions.append(send)
-
-    def set_timer(self, timer: SetTimer) -> None:
-        self._actions.append(timer)
-
-    def cancel_timer(self, line: int, name: str) -> None:
-        self._actions.append(CancelTimer(line, name, was_running=False))
-
-    def store(self, store: Store) -> None:
-        self._actions.append(store)
-        self._disk = self._disk | store.packed_values
-
-    def load(self, name: str) -> bytes | None:
-        return self._disk.get(name)
-
-    def now(self) -> float:
-        return self._clock_at_start + self._time
-
-    def report(self, report: Report) -> None:
-        self._actions.append(report)
-
-    def workload_size(self) -> int:
-        return self._judge.workload_size
 
 
 def _effect(action: Action | None) -> Any:  # noqa: ANN401 -- only compared

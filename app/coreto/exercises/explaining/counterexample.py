@@ -28,11 +28,11 @@ from coreto.exercises.explaining.causes import (
 )
 from coreto.exercises.explaining.differences import SMALL_CHARACTERS_MAX, edits, outline
 from coreto.exercises.explaining.repetition import Loop
-from coreto.exercises.explaining.summary import Event
+from coreto.exercises.explaining.summary import Event, lines_text
 from coreto.exercises.judges.judge import GOAL_SECONDS, call_text
 from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition
 from coreto.exercises.source_map import HelperLine
-from coreto.exercises.student_code.node_driver import unpack
+from coreto.exercises.student_code.driver import unpack
 from coreto.exercises.trace import (
     FAULT_KINDS,
     Action,
@@ -344,7 +344,7 @@ def _remarks_on_disks(run: Run) -> Iterator[tuple[Step, str]]:
 
 
 def _lines_sentence(step: Step, count: int) -> str:
-    sentence = _("lines run: {lines}", lines=_short(step.line_ranges) or "—")
+    sentence = lines_text(step, _short(step.line_ranges) or "—")
     return _("{lines} ({count} times on this node)", lines=sentence, count=count) if count > 1 else sentence
 
 
@@ -491,7 +491,7 @@ def _action_groups(actions: list[Action]) -> Iterator[list[Action]]:
 def _action_sentence(actions: list[Action], disk: dict[str, str]) -> str:
     match action := actions[0]:
         case Send():
-            receivers = _short(", ".join(_receiver_text(send) for send in actions if isinstance(send, Send)))
+            receivers = _short(_receivers_text([send for send in actions if isinstance(send, Send)]))
             message = _outline(describe(unpack(action.packed)))
             return _("sends {message} to {receivers}", message=message, receivers=receivers)
         case SetTimer():
@@ -507,7 +507,15 @@ def _action_sentence(actions: list[Action], disk: dict[str, str]) -> str:
             return _("stores {values}", values=", ".join(texts))
         case Report():
             arguments = {name: _short(describe(value)) for name, value in action.result.items()}
-            return _("line {line}: {reason}", line=action.line, reason=call_text("report", arguments))
+            call = call_text("report", arguments)
+            return _("line {line}: {reason}", line=action.line, reason=call) if action.line else call
+
+
+def _receivers_text(sends: list[Send]) -> str:
+    """List the receivers whose message had a fault after the others, so that a remark can't seem to cover them all."""
+    plain = [str(send.receiver) for send in sends if not (send.never_arrives or send.is_duplicated)]
+    texts = [_receiver_text(send) for send in sends if send.never_arrives or send.is_duplicated]
+    return _("; to ").join([", ".join(plain), *texts] if plain else texts)
 
 
 def _receiver_text(send: Send) -> str:
@@ -517,7 +525,7 @@ def _receiver_text(send: Send) -> str:
         return _("{node} (lost in the sender's crash)", node=send.receiver)
     if send.never_arrives:
         return _("{node} (dropped in transit by a partition)", node=send.receiver)
-    return _("{node} (duplicated)", node=send.receiver) if send.is_duplicated else str(send.receiver)
+    return _("{node} (duplicated)", node=send.receiver)
 
 
 def _stored_text(name: str, old: str | None, new: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from coreto.exercises.student_code.node_driver import unpack
+from coreto.exercises.student_code.driver import unpack
 from coreto.exercises.trace import Step, Store
 
 

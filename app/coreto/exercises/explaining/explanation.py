@@ -31,7 +31,7 @@ class Explanation:
 
     def __init__(self, path: Path, source: str, failure: Failure, failed_run: FailedRun | None = None) -> None:
         self.failure = failure
-        self.location = None if failure.line is None else locate(failure.line, path, source)
+        self.location = locate(failure.line, path, source) if failure.line else None
         self.steps: list[DescribedStep] = []
         self.summary: list[SummaryLine] = []
         self.notes: list[str] = []

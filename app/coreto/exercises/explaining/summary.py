@@ -27,7 +27,7 @@ from typing import NamedTuple
 
 from coreto.exercises.explaining.disk_copies import DiskCopies
 from coreto.exercises.source_map import code_at, format_call
-from coreto.exercises.student_code.node_driver import unpack
+from coreto.exercises.student_code.driver import unpack
 from coreto.exercises.trace import Failure, Report, Run, Send, Step, StepKind, Store
 from coreto.exercises.variables import DEPTH_MAX, describe
 from coreto.texts import _
@@ -57,7 +57,7 @@ class Event(NamedTuple):
     def place(self) -> str:
         """The formatted line number. If the function was called from just one line, that line is shown first, because
         the bug is often in the condition around the call."""
-        if self.line is None:
+        if not self.line:
             return ""
         callers = (self.step.callers or {}).get(self.line, set()) - {self.line}
         return format_call(min(callers), self.line) if len(callers) == 1 else str(self.line)
@@ -485,9 +485,15 @@ def _form(step: Step) -> int | None:
     return step.subject.line if step.kind is StepKind.MESSAGE else None
 
 
+def lines_text(step: Step, lines: str) -> str:
+    if step.callers is None:
+        return _("lines that acted: {lines}", lines=lines)
+    return _("lines run: {lines}", lines=lines)
+
+
 def _of_lines(step: Step) -> str:
     """Return " (lines run: …)" for a step whose bug is an omission, so that no single line is to blame."""
-    return " (" + _("lines run: {lines}", lines=_short(step.line_ranges)) + ")" if step.lines else ""
+    return " (" + lines_text(step, _short(step.line_ranges)) + ")" if step.lines else ""
 
 
 def _assignments(values: dict[str, str]) -> str:

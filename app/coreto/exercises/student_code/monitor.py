@@ -37,13 +37,16 @@ class Monitor:
         self.caches: dict[object, object] = {}
         """What the `caches` and `object_hashes` modules keep for the running node."""
         self.refusal: Failure | None = None
+        self.is_inspecting = False
+        """Whether this run records the nodes' variables."""
         self.is_tracing = False
         """Whether each step records its lines."""
         self.stop_at: tuple[int, Failure] | None = None
         """A `call_count` and a failure. That handler call is skipped and reports this failure instead. So a run that
         killed its process, for example with an endless loop, can be replayed up to that point for its diagram."""
 
-    def begin_run(self, schedule: Schedule) -> None:
+    def begin_run(self, schedule: Schedule, *, is_inspecting: bool = False) -> None:
+        self.is_inspecting = is_inspecting
         self.schedule = schedule
         self.call_count = 0
         self.steps = []

@@ -1,12 +1,4 @@
-"""The boundary between the student's node and its simulated computer.
-
-It calls the node's handlers, and validates the arguments of its actions. The computer (`simulation`) gets only
-well-formed actions, and never touches the student's objects.
-
-A `Misuse` is an action that is not allowed, such as a message to a node that does not exist. The *monitor* belongs to
-the loaded solution, so all nodes share it. It knows which handler is running, and remembers a `Misuse` even if the
-solution catches it.
-"""
+"""Drives a node that is written in Python (see `driver`). The computer never touches the student's objects."""
 
 from __future__ import annotations
 
@@ -15,50 +7,27 @@ import math
 import pickle
 import sys
 from functools import lru_cache
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 import msgpack
 
 from coreto.exercises.node import Node
 from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.student_code.driver import Computer, Driver, unpack
 from coreto.exercises.student_code.line_tracing import tracing_lines
 from coreto.exercises.student_code.packing_advice import packing_advice
-from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.trace import Failure, Poll, Report, Send, SetTimer, Step, StepKind, Store
 from coreto.exercises.variables import describe, variables_of
 from coreto.texts import _
 
-PACKED_BYTES_MAX = 16_384
-"""Maximum size of a message, a report or a stored value."""
-LONG_PACKED_BYTES_MAX = 8 * PACKED_BYTES_MAX
-"""The size limit for `long_runs`, whose logs have several times as many entries."""
-PACKED_BYTES_PER_REQUEST = 256
-"""Raises the limit in a task with many requests, so that a log of them all still fits."""
+if TYPE_CHECKING:
+    from coreto.exercises.student_code.solution import Solution
+
 _MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, enum members are slow to look up
 _PACKER = msgpack.Packer()
 
 
-class Computer(Protocol):
-    """Performs the actions of one node. `Monitor.refuse` may abort any of them."""
-
-    def send(self, send: Send) -> None: ...
-
-    def set_timer(self, timer: SetTimer) -> None: ...
-
-    def cancel_timer(self, line: int, name: str) -> None: ...
-
-    def store(self, store: Store) -> None: ...
-
-    def load(self, name: str) -> bytes | None: ...
-
-    def now(self) -> float: ...
-
-    def report(self, report: Report) -> None: ...
-
-    def workload_size(self) -> int: ...
-
-
-class NodeDriver:
+class NodeDriver(Driver):
     """Drives one node in one run. Each start or restart creates a new instance of the student's class."""
 
     def __init__(
@@ -69,13 +38,8 @@ class NodeDriver:
         node_id: int,
         setup: dict[str, Any] | None = None,
     ) -> None:
-        self.monitor = solution.monitor
+        super().__init__(solution.monitor, computer, schedule, node_id, setup)
         self._solution = solution
-        self._computer = computer
-        self._schedule = schedule
-        self._id = node_id
-        self._setup = setup
-        self._bytes_max = LONG_PACKED_BYTES_MAX if schedule.is_long else PACKED_BYTES_MAX
         self._node: Node | None = None
         self._timer_labels: dict[object, str] = {}
         """A timer's name can be any hashable object. The computer gets only this label, because a run is sent to the
@@ -84,30 +48,20 @@ class NodeDriver:
         """Maps each label back to the timer's name."""
         self._caches: dict[object, object] = {}
         """This node's `functools` caches and object hashes. They are in memory, so a crash empties them."""
-        self._last_time = 0.0
-        self._steps_at_this_time = 0
-        """How many earlier steps of this node had the time `_last_time`. It gives such steps different seeds."""
 
     @property
     def is_up(self) -> bool:
         return self._node is not None
 
     def handle(self, step: Step) -> Failure | None:
-        """Call the step's handler, and return its failure, if any."""
         solution = self._solution
-        self._steps_at_this_time = self._steps_at_this_time + 1 if step.time == self._last_time else 0
-        self._last_time = step.time
+        seed = self._begin(step)
         monitor = self.monitor
-        monitor.step = step
         monitor.caches = self._caches
-        monitor.call_count += 1
         # `stop_at` holds a call number and its failure. That call killed an earlier process, for example with an
         # endless loop, so this replay reports the failure without making the call.
         if monitor.stop_at is not None and monitor.stop_at[0] == monitor.call_count:
             return monitor.stop_at[1]._replace(evidence=(step,))
-        # Each call gets its own seed, which does not depend on the numbers drawn earlier. So if `shrinking` removes a
-        # fault, the steps that this fault did not affect still draw the same numbers.
-        seed = hash((self._schedule.random_seed, self._id, step.time, self._steps_at_this_time))
         for seeder in solution.seeders:
             seeder(seed)
         try:
@@ -130,7 +84,6 @@ class NodeDriver:
         return {} if self._node is None else variables_of(self._node)
 
     def memory_image(self) -> bytes | None:
-        """Return bytes that change whenever the node's memory does, or None if some of it can't be captured."""
         if self._caches:
             return None
         image = io.BytesIO()
@@ -175,12 +128,7 @@ class NodeDriver:
 
     def send(self, receiver: object, message: object) -> None:
         if type(receiver) is not int or receiver not in self._schedule.nodes:
-            sentence = _(
-                "There is no node {receiver}. Nodes are numbered 1 to {count}.",
-                receiver=describe(receiver),
-                count=self._schedule.node_count,
-            )
-            self.monitor.refuse("receiver", sentence)
+            self._refuse_receiver(receiver)
         if not isinstance(message, dict):
             self.monitor.refuse("message", _("A message must be a dict, not {value}.", value=describe(message)))
         self._computer.send(Send(self._calling_line(), receiver, self._pack(message)))
@@ -201,7 +149,7 @@ class NodeDriver:
         self._computer.store(Store(self._calling_line(), list(packed_values), packed_values))
 
     def load(self, name: str, default: object) -> object:
-        packed = self._computer.load(name)
+        packed = self._computer.stored_values().get(name)
         return default if packed is None else unpack(packed)
 
     def now(self) -> float:
@@ -230,13 +178,6 @@ class NodeDriver:
             )
             self.monitor.refuse("packing", f"{sentence} {packing_advice(value)}")
 
-    def _check_size(self, size: int) -> None:
-        limit = max(self._bytes_max, PACKED_BYTES_PER_REQUEST * self._computer.workload_size())
-        if size > limit:
-            self.monitor.refuse(
-                "size", _("This value takes {size} bytes, and the limit is {limit}.", size=size, limit=limit)
-            )
-
     def _label_of(self, name: object) -> str:
         try:
             label = self._timer_labels.get(name)
@@ -250,10 +191,6 @@ class NodeDriver:
             self._timer_labels[name] = label
         self._timer_names[label] = name
         return label
-
-
-def unpack(packed: bytes) -> Any:  # noqa: ANN401 -- whatever was packed
-    return msgpack.unpackb(packed, strict_map_key=False)
 
 
 def plain_copy(content: dict[str, Any]) -> dict[str, Any]:

@@ -23,13 +23,16 @@ from types import CodeType, ModuleType
 from typing import Any, NoReturn, TextIO
 
 from coreto.exercises.node import Node
+from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.scratch_folder import absolute
 from coreto.exercises.source_map import Helper, code_at
 from coreto.exercises.student_code.chance import LazyRandom
 from coreto.exercises.student_code.debugging import Console, tagged_with_file
+from coreto.exercises.student_code.driver import Computer, Runnable
 from coreto.exercises.student_code.imports import UnavailableModuleError, import_function
 from coreto.exercises.student_code.module_loader import ModuleLoader, error_text
 from coreto.exercises.student_code.monitor import Monitor
+from coreto.exercises.student_code.node_driver import NodeDriver
 from coreto.exercises.student_code.process_state import LoggingState, definitions_restored
 from coreto.exercises.student_code.rewrites import inserted_functions, rewrite
 from coreto.exercises.student_code.shared_state import Snapshot
@@ -59,7 +62,7 @@ MODULE_NAME = "__solution__"
 ERROR_CHARACTERS_MAX = 300
 
 
-class Solution:
+class Solution(Runnable):
     """The student's file, ready to run. Raises `FailureError` if the file cannot be used."""
 
     def __init__(self, path: Path, source: str, monitor: Monitor | None = None, terminal: TextIO | None = None) -> None:
@@ -83,6 +86,14 @@ class Solution:
         self._load()
         self._check_handlers()
         self.shared_state.add(self._module, *self._loader.loaded_helpers)
+
+    def new_driver(
+        self, computer: Computer, schedule: Schedule, node_id: int, setup: dict[str, Any] | None
+    ) -> NodeDriver:
+        return NodeDriver(self, computer, schedule, node_id, setup)
+
+    def random_step_count(self) -> int:
+        return self.generator.used_seed_count
 
     @contextmanager
     def loaded_again(self) -> Iterator[Solution]:
@@ -189,7 +200,6 @@ class Solution:
         return any(attribute in vars(base) for base in self.node_class.__mro__ if base.__module__ == MODULE_NAME)
 
     def handler_lines(self) -> set[int]:
-        """Return the lines of the four handlers, excluding the methods that they call."""
         return {
             self._sources.line(file_name, number)
             for file_name, tree in self._trees.items()

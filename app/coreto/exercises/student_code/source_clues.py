@@ -159,6 +159,8 @@ def _inheritance_links(source: str) -> Iterator[tuple[str, str | None, bool]]:
 
 
 def declared_exercise(source: str) -> str | None:
-    """Return the name in `exercise = "…"`. This works despite syntax errors."""
+    """Return the name in `exercise = "…"`, or in a program's `runExercise("…")`. This works despite syntax errors."""
+    if call := re.search(r"""\b[rR]unExercise(?:\[\w+\])?\(\s*["'`]([\w-]+)["'`]""", source):
+        return call[1]
     names = re.findall(r"""^[ \t]+exercise\b[^=\n]*=[ \t]*["']([\w-]+)["']""", source, re.MULTILINE)
     return names[-1] if names else None

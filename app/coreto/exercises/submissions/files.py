@@ -16,6 +16,7 @@ from itertools import accumulate, islice
 from pathlib import Path
 from typing import NamedTuple
 
+from coreto.exercises.programs.languages import language_of
 from coreto.exercises.source_map import (
     NO_HELPERS,
     Helpers,
@@ -54,7 +55,7 @@ class Content(Enum):
     """Classifies a submitted file by whether it may contain a solution."""
 
     NODE = auto()
-    """A Python file or a notebook that seems to have a subclass of `Node`."""
+    """A Python file or a notebook that seems to have a subclass of `Node`, or a program that names its exercise."""
     UNREADABLE = auto()
     """A Python file or an archive that may hide a solution."""
     NO_NODE = auto()
@@ -192,7 +193,11 @@ def _read(path: Path, name: Path, nesting: int) -> list[ClassFile]:
         if isinstance(error, UnreadableError) and _is_notebook(path):
             reason = error.reason  # a line of its JSON would help nobody
         problem = _("I can't read {file}: {reason}.", file=path.name, reason=reason)
+        if language_of(path):  # such as a web page's large script
+            return [ClassFile(name, Content.OTHER, problem=problem)]
         return [ClassFile(name, Content.OTHER if _is_notebook(path) else Content.UNREADABLE, problem=problem)]
+    if language_of(path):
+        return [ClassFile(name, Content.NODE, source) if declared_exercise(source) else ClassFile(name, Content.OTHER)]
     if may_have_node(source):
         return [ClassFile(name, Content.NODE, source)]
     return [ClassFile(name, Content.OTHER if _is_notebook(path) else Content.NO_NODE, source)]
@@ -203,7 +208,7 @@ def _read_folder(folder: Path, name: Path, nesting: int) -> list[ClassFile]:
     other_files = []
     for file in files_in(folder):
         # macOS adds a file `._NAME` with metadata for each file; it is no code.
-        if archive_ending(file) or (_is_code(file) and not file.name.startswith("._")):
+        if archive_ending(file) or ((_is_code(file) or language_of(file)) and not file.name.startswith("._")):
             files += _read(folder / file, name / file, nesting)
         elif not file.name.startswith("."):
             other_files.append(file)
@@ -242,7 +247,7 @@ def _read_archive(path: Path, name: Path, nesting: int) -> list[ClassFile]:
         for lost in unstorable_names
         if _is_code(Path(lost)) or archive_ending(Path(lost))
     ]
-    if not any(_is_code(file.name) or file.content is Content.UNREADABLE for file in files):
+    if not any(_is_code(file.name) or file.content in (Content.NODE, Content.UNREADABLE) for file in files):
         other_language = other_language_sentence(file.name for file in files)
         raise ArchiveError(other_language or _("{file} contains no Python file.", file=path.name))
     return files

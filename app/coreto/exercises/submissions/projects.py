@@ -230,7 +230,9 @@ class ProjectRules(NamedTuple):
 
 
 def _stem(file: ClassFile) -> str:
-    return Path(file.name.name.removesuffix(".txt")).stem
+    stem = Path(file.name.name.removesuffix(".txt")).stem
+    # A file in Java is named after its class, as in BullyElection.java.
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", "_", stem).lower() if file.name.suffix == ".java" else stem
 
 
 def _original_stem(file: ClassFile) -> str:

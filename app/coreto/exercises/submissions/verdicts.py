@@ -8,8 +8,8 @@ from dataclasses import replace
 from coreto.exercises.student_code.source_clues import declared_exercise
 from coreto.exercises.submissions.folders import name_list
 from coreto.exercises.submissions.roster import NO_NODE, Entry
-from coreto.exercises.trace import Failure
-from coreto.exercises.workers.class_verdicts import AMBIGUOUS, NOT_JUDGED, FileVerdict, Submission
+from coreto.exercises.trace import NOT_JUDGED, Failure
+from coreto.exercises.workers.class_verdicts import AMBIGUOUS, FileVerdict, Submission
 from coreto.texts import _
 from coreto.wire.names import printable
 

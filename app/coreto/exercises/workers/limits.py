@@ -126,6 +126,8 @@ class Watchdog(Monitor):
     ) -> None:
         """`report` gets the failure just before the process ends."""
         super().__init__(path, sources)
+        self.before_exit: Callable[[], object] = lambda: None
+        """Called from either thread before this process ends."""
         self._source = source
         self._limits = limits
         self._report = report
@@ -170,13 +172,13 @@ class Watchdog(Monitor):
         threading.Thread(target=self._watch, name="watchdog", daemon=True).start()  # noqa: TID251 -- ends the process
         limit_memory((self._limits.memory_mib + SPARE_MIB) * MIB)
 
-    def begin_run(self, schedule: Schedule) -> None:
+    def begin_run(self, schedule: Schedule, *, is_inspecting: bool = False) -> None:
         # `call_count`, from `Monitor`, still has the handler calls of the previous run.
         self._step_count += self.call_count
         if self._step_count > self._limits.total_steps:
             self._end(self._limits.work_failure())
         self._exercise_seconds = 0.0
-        super().begin_run(schedule)
+        super().begin_run(schedule, is_inspecting=is_inspecting)
 
     def note_error(self, error: BaseException | None) -> None:
         if isinstance(error, MemoryError):
@@ -193,6 +195,7 @@ class Watchdog(Monitor):
             self._is_resting = was_resting
 
     def quit(self) -> NoReturn:
+        self.before_exit()
         os._exit(QUIT_STATUS)
 
     def _memory_failure(self, line: int | None) -> Failure:
@@ -299,6 +302,7 @@ class Watchdog(Monitor):
         with self._ending:
             # `refusal` is set if a forbidden action raised `Misuse`. If the solution's loop keeps catching that
             # exception, the refusal is the real cause.
+            self.before_exit()
             self._report(self.refusal or failure)
             os._exit(1)
 

@@ -12,7 +12,7 @@ from functools import partial
 from urllib.parse import urlsplit
 
 from coreto.launcher.program.desktop import OPENERS, has_browser
-from coreto.launcher.program.unpacked import system_environment
+from coreto.net.system_environment import system_environment
 from coreto.net.threads import ThreadGroup
 
 

@@ -30,9 +30,9 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from coreto.launcher.program.unpacked import system_environment
 from coreto.net.own_address import LOOPBACK
 from coreto.net.sandbox import NETWORK, in_own_thread, leave_namespaces
+from coreto.net.system_environment import system_environment
 from coreto.projects.tap.meaning.words import WORDS, pattern
 from coreto.projects.tap.wire import network as wire
 from coreto.projects.tap.wire.dns import read_name

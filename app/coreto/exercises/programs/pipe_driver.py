@@ -1,0 +1,214 @@
+"""Drives one node of a program: each step is a line to the program, and its reply has the node's actions.
+
+A run has many thousands of steps, most of them heartbeats. So the translations of lines and messages are cached.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import lru_cache
+from itertools import groupby
+from typing import Any, NamedTuple
+
+import msgpack
+import msgspec
+
+from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.programs import protocol
+from coreto.exercises.programs.languages import ERROR_CHARACTERS_MAX
+from coreto.exercises.programs.process import ProgramError, ProgramProcess
+from coreto.exercises.student_code.driver import Computer, Driver, unpack
+from coreto.exercises.student_code.monitor import Monitor
+from coreto.exercises.trace import (
+    NOT_JUDGED,
+    Failure,
+    FailureError,
+    Misuse,
+    Report,
+    Send,
+    SetTimer,
+    Step,
+    StepKind,
+    Store,
+)
+from coreto.exercises.variables import describe
+from coreto.exercises.workers.limits import TOO_SLOW
+from coreto.texts import _
+from coreto.texts.user_text import excerpt
+
+CACHED_MAX = 4096
+CACHED_BYTES_MAX = 4096
+"""Longer lines rarely repeat, and would fill the memory."""
+_SEED_MASK = 0x7FFFFFFF
+_MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, enum members are slow to look up
+_MALFORMED = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
+_SEND, _SET_TIMER, _CANCEL_TIMER, _STORE, _REPORT, _INVALID = range(6)
+_encode = msgspec.json.Encoder().encode
+_decode_reply = msgspec.json.Decoder(protocol.Reply).decode
+_decode_action = msgspec.json.Decoder(protocol.AnyAction).decode
+
+
+class _Action(NamedTuple):
+    kind: int
+    line: int
+    subject: Any = None
+    """The receiver, the timer's label, or why the action is invalid."""
+    value: Any = None
+    """The packed message or report, the seconds, or the packed values to store."""
+
+
+class _Answer(NamedTuple):
+    actions: tuple[_Action, ...]
+    reply: protocol.Reply
+
+
+class PipeDriver(Driver):
+    """Drives one node in one run. `process_for_start` returns the process in which the node starts or restarts."""
+
+    def __init__(
+        self,
+        monitor: Monitor,
+        computer: Computer,
+        schedule: Schedule,
+        node_id: int,
+        setup: dict[str, Any] | None,
+        process_for_start: Callable[[int], ProgramProcess],
+    ) -> None:
+        super().__init__(monitor, computer, schedule, node_id, setup)
+        self._process_for_start = process_for_start
+        self._process: ProgramProcess | None = None
+        self._variables: dict[str, Any] = {}
+        self._common = b'{"node":%d,%b"now":%%b,"seed":%%d,"event":' % (
+            node_id,
+            b'"inspect":true,' if monitor.is_inspecting else b"",
+        )
+
+    @property
+    def is_up(self) -> bool:
+        return self._process is not None
+
+    def handle(self, step: Step) -> Failure | None:
+        start = self._common % (_encode(self._computer.now()), self._begin(step) & _SEED_MASK)
+        try:
+            answer = self._exchange(start, step)
+        except ProgramError as error:
+            if error.failure.rule in (TOO_SLOW, NOT_JUDGED):
+                raise FailureError(error.failure) from None
+            return error.failure._replace(evidence=(step,), line=error.failure.line or 0)
+        reply = answer.reply
+        self._variables = reply.variables
+        if self.monitor.is_tracing:
+            step.lines = tuple(dict.fromkeys(action.line for action in answer.actions if action.line))
+        if failure := self._perform(answer.actions):
+            return failure._replace(evidence=(step,))
+        if reply.error is None:
+            return None
+        sentence = _("Your code raised {error}", error=excerpt(reply.error, ERROR_CHARACTERS_MAX))
+        return Failure("exception", sentence, (step,), reply.line)
+
+    def crash(self) -> None:
+        self._process = None
+        self._variables = {}
+
+    def variables(self) -> dict[str, str]:
+        return {name: describe(value) for name, value in self._variables.items()}
+
+    def memory_image(self) -> None:
+        """A program's memory can't be seen, so its idle time is never skipped."""
+
+    def _exchange(self, start: bytes, step: Step) -> _Answer:
+        process = self._process
+        if process is None:
+            process = self._process = self._process_for_start(self._id)
+            line = start + self._start_event()
+        elif step.kind is _MESSAGE:
+            assert step.cause is not None
+            line = b'%b"message","sender":%d,"message":%b}\n' % (start, step.cause.node, _as_json(step.subject.packed))
+        elif step.kind is _TIMER:
+            line = b'%b"timer","name":%b}\n' % (start, step.subject.encode())  # a label is a JSON string
+        else:
+            line = b'%b"request","request":%b}\n' % (start, _as_json(msgpack.packb(step.subject)))
+        reply = process.ask(line)
+        try:
+            return _cached_answer(reply) if len(reply) < CACHED_BYTES_MAX else _answer(reply)
+        except _MALFORMED as error:
+            process.reject(reply, error)
+
+    def _start_event(self) -> bytes:
+        peers = [other for other in self._schedule.nodes if other != self._id]
+        disk = {name: msgspec.Raw(_as_json(packed)) for name, packed in self._computer.stored_values().items()}
+        setup = b"" if self._setup is None else b',"setup":' + _as_json(msgpack.packb(self._setup))
+        return b'"start","peers":%b,"disk":%b%b}\n' % (_encode(peers), _encode(disk), setup)
+
+    def _perform(self, actions: tuple[_Action, ...]) -> Failure | None:
+        computer = self._computer
+        line = 0
+        try:
+            for kind, line, subject, value in actions:
+                if kind == _SEND:
+                    if not 0 < subject <= self._schedule.node_count:
+                        self._refuse_receiver(subject)
+                    if len(value) > self._bytes_max:
+                        self._check_size(len(value))
+                    computer.send(Send(line, subject, value))
+                elif kind == _SET_TIMER:
+                    computer.set_timer(SetTimer(line, subject, value))
+                elif kind == _CANCEL_TIMER:
+                    computer.cancel_timer(line, subject)
+                elif kind == _STORE:
+                    self._check_size(max(map(len, value.values()), default=0))
+                    computer.store(Store(line, list(value), value))
+                elif kind == _REPORT:
+                    self._check_size(len(value))
+                    computer.report(Report(line, unpack(value)))
+                else:
+                    self.monitor.refuse("action", _("This action is not valid: {reason}.", reason=subject))
+        except Misuse:
+            refusal = self.monitor.take_refusal()
+            assert refusal is not None
+            return refusal._replace(line=line)
+        return None
+
+
+def _answer(line: bytes) -> _Answer:
+    reply = _decode_reply(line)
+    actions: list[_Action] = []
+    # No node can tell in which order its neighbours were sent a message. Sorting makes a run repeatable even if the
+    # program loops over a map in random order, as Go does.
+    for are_sends, group in groupby(map(_action, reply.actions), lambda action: action.kind == _SEND):
+        consecutive = list(group)
+        actions += sorted(consecutive, key=lambda send: send.subject) if are_sends else consecutive
+    return _Answer(tuple(actions), reply)
+
+
+_cached_answer = lru_cache(CACHED_MAX)(_answer)
+
+
+def _action(raw: msgspec.Raw) -> _Action:
+    try:
+        match action := _decode_action(raw):
+            case protocol.SendAction():
+                return _Action(_SEND, action.line, action.to, msgpack.packb(action.message))
+            case protocol.SetTimerAction():
+                return _Action(_SET_TIMER, action.line, describe(action.name), action.seconds)
+            case protocol.CancelTimerAction():
+                return _Action(_CANCEL_TIMER, action.line, describe(action.name))
+            case protocol.StoreAction():
+                packed_values = {name: msgpack.packb(value) for name, value in action.values.items()}
+                return _Action(_STORE, action.line, value=packed_values)
+        return _Action(_REPORT, action.line, value=msgpack.packb(action.result))
+    except (msgspec.ValidationError, OverflowError, ValueError) as error:
+        return _Action(_INVALID, msgspec.json.decode(raw, type=protocol.LineOnly).line, str(error))
+
+
+@lru_cache(CACHED_MAX)
+def _as_json(packed: bytes) -> bytes:
+    """Raise `FailureError` for bytes, which only a teacher's task can have put into a value."""
+    return _encode(msgpack.unpackb(packed, strict_map_key=False, object_hook=_without_bytes, list_hook=_without_bytes))
+
+
+def _without_bytes(values: dict[Any, Any] | list[Any]) -> object:
+    if bytes in map(type, values.values() if isinstance(values, dict) else values):
+        sentence = _("This task sends bytes to the nodes, so it can be solved only in Python.")
+        raise FailureError(Failure(NOT_JUDGED, sentence))
+    return values

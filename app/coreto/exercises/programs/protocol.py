@@ -1,0 +1,95 @@
+"""The lines that a program writes (docs/en/exercises/node-protocol.md). `pipe_driver` writes those that it reads."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, NamedTuple
+
+import msgspec
+
+VERSION = 1
+MARK = b"@coreto "
+"""Begins each protocol line. Everything else that a program writes is the student's own output."""
+LINE_BYTES_MAX = 16 << 20
+
+LineNumber = Annotated[int, msgspec.Meta(ge=0, le=999_999)]
+"""A line of the student's file, or 0 if the program doesn't say."""
+
+
+class Program(NamedTuple):
+    """A solution that is ready to run."""
+
+    command: tuple[str, ...]
+    folder: str
+    """The folder in which it runs."""
+    file_name: str
+    """The name of the student's file, as the language's stack traces have it."""
+    shown_paths: tuple[str, ...] = ()
+    """What a sandbox must show for it to run: its folder, and its language's installation."""
+
+
+class Greeting(msgspec.Struct):
+    """A program's first line."""
+
+    protocol: int
+    exercise: str
+
+
+class _Action(msgspec.Struct, tag_field="action", kw_only=True, frozen=True):
+    line: LineNumber = 0
+
+
+class SendAction(_Action, tag="send", frozen=True):
+    """Sends a message to a node."""
+
+    to: int
+    message: dict[str, Any]
+
+
+class SetTimerAction(_Action, tag="set_timer", frozen=True):
+    """Starts or replaces a timer."""
+
+    name: str
+    seconds: Annotated[int, msgspec.Meta(ge=0)] | Annotated[float, msgspec.Meta(ge=0)]
+
+
+class CancelTimerAction(_Action, tag="cancel_timer", frozen=True):
+    """Stops a timer."""
+
+    name: str
+
+
+class StoreAction(_Action, tag="store", frozen=True):
+    """Writes values to the node's disk, atomically."""
+
+    values: dict[str, Any]
+
+
+class ReportAction(_Action, tag="report", frozen=True):
+    """Sends the judge a result."""
+
+    result: dict[str, Any]
+
+
+AnyAction = SendAction | SetTimerAction | CancelTimerAction | StoreAction | ReportAction
+
+
+class Reply(msgspec.Struct):
+    """What one handler did. Each action is decoded separately, so that a wrong one is reported with its line."""
+
+    actions: list[msgspec.Raw]
+    variables: dict[str, Any] = {}
+    error: str | None = None
+    line: LineNumber = 0
+    """Where the `error` happened."""
+
+
+class Progress(msgspec.Struct):
+    """Says where a handler is that has not returned for a while."""
+
+    running_line: LineNumber
+
+
+class LineOnly(msgspec.Struct):
+    """The part of an action that is still of use if the rest is wrong."""
+
+    line: LineNumber = 0
