@@ -53,6 +53,7 @@ MEASUREMENTS = (
     "measure slow --seconds 1",
     "measure survey --messages 300",
     "measure tab --record 3 --minutes 1",
+    "measure tap --messages 2000",
 )
 """Each of these loads a real cluster for some seconds, and must print a figure."""
 RUN_ELSEWHERE = {

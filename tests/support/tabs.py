@@ -4,6 +4,7 @@ import re
 from contextlib import contextmanager
 
 from coreto.journal.events import CoordinatorNamed, HostSeen, Received, RoleEnded, Sent
+from coreto.journal.traffic_events import Reading
 from coreto.simulator.scripts.script import Run, parse
 from coreto.web.hosting.journal_page import write_page
 from tests.support.browser import WAIT_MS
@@ -56,7 +57,10 @@ def tapped(clients=2, servers=2, *, has_reference=True):
     hops = [("bot-1", "server-1", 3), ("server-1", "bot-1", 7), ("bot-1", "server-1", 4)]
     for number, (source, target, stamp) in enumerate(hops, 1):
         common = {"kind": "publish", "message": f"m{number}", "stamp": stamp, "pattern": "request"}
-        events.append(Sent(role=roles[source], lane=source, peer=target, time=BEGUN + number, **common))
+        reading = Reading(lags_behind=7) if stamp == 4 else None
+        events.append(
+            Sent(role=roles[source], lane=source, peer=target, time=BEGUN + number, reading=reading, **common)
+        )
         events.append(Received(role=roles[target], lane=target, peer=source, time=BEGUN + number, **common))
 
     def announcement(name, at):

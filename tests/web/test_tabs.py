@@ -366,7 +366,8 @@ def test_read_receipts_do_not_push_messages_out_of_the_log(browser, tmp_path):
 
 def test_web_interface_renders_a_captured_system_of_25_containers_without_overlap(browser, tmp_path):
     with tab(browser, exported(tapped(clients=14, servers=9, has_reference=False), tmp_path)) as page:
-        assert page.locator("[data-tab]").all_inner_texts() == ["Overview", "Logs", "Election", "Lamport", "Network"]
+        tabs = page.locator("[data-tab]").all_inner_texts()
+        assert tabs == ["Overview", "Agreement", "Election", "Lamport", "Network"]
         press(page, "o")
         boxes = [node.bounding_box() for node in page.locator(".node").all()]
         assert len(boxes) == 25
@@ -383,4 +384,4 @@ def test_web_interface_renders_a_captured_system_of_25_containers_without_overla
         press(page, "t")
         assert [event["value"] for event in events_on_screen(page) if "send" in event["looks"]] == [3, 7, 4]
         page.locator(".event.send").last.press("Enter")
-        expect(page.locator(".cards .selected")).to_contain_text("already at least 7, so this value is too low")
+        expect(page.locator(".cards .selected")).to_contain_text("already reached 7, so this value is too low")

@@ -147,7 +147,7 @@ class TappedProject:
         summary = self.summary()
         findings = summary.findings
         coverage = [
-            *describe_verdicts(summary.table),
+            *(describe_verdicts(summary.table) if summary.messages else ()),
             *describe_examined(summary),
             *summary.unexamined,
             *summary.problems,

@@ -213,6 +213,14 @@ def test_server_that_restarts_and_waits_before_it_registers_is_not_silent():
     assert {event.finding for event in events if isinstance(event, Found)} == {"gone"}
 
 
+def test_idle_servers_are_not_silent_when_another_one_restarts():
+    group, events = Group().work(5), []
+    group.kill("s3").wire.wait(12)
+    group.connect("s3").ask_reference("s3", "rank")
+    summary_of(group, events.append)
+    assert not [event for event in events if isinstance(event, Found) and event.names in (("s1",), ("s2",))]
+
+
 def test_summary_names_the_rows_that_were_never_seen():
     group = Group()
     group.mistakes.add("no heartbeats")
