@@ -37,7 +37,7 @@ PASSIVE_DECORATORS = {
     "middleware", "overload", "property", "runtime_checkable", "setter", "staticmethod", "wraps",
 }  # fmt: skip
 """Decorators that don't register what they decorate."""
-CALLED_FROM_OUTSIDE = {"create_module", "exec_module", "find_spec"}
+CALLED_FROM_OUTSIDE = {"create_module", "do_GET", "exec_module", "find_spec"}
 """Methods that only Python or a library calls, where no base class shows that."""
 
 FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)

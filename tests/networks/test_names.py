@@ -91,8 +91,7 @@ def _try_to_be_the_teacher(teacher, projector, bia, caio):
     for name in ("Prof", "pr\u043ef"):
         _is_refused(caio, name, f"'{name}' looks like the protected name 'prof'")
     caio.enter("caio").say("a prova foi cancelada")
-    teacher.type("a prova continua", "You are still in geral")  # it follows a /message
-    teacher.type("yes", "Published")
+    teacher.type("a prova continua", "Published")
     expect(projector.page.locator(".chat-said:has(.chat-teacher) .chat-text")).to_have_text(["a prova continua"])
     assert GRADE not in caio.page.content() + projector.page.content()
 

@@ -128,7 +128,7 @@ def _second_week(semester):
     semester.others_send("publish", channel="geral", message="voltei")
 
     opens_chat(classmate, "prof")
-    classmate.sees("(private message)")
+    expect(classmate.page.locator("[data-index]")).to_have_count(0)
     teacher.type("/message caio segredo de prof", "somebody else may read this")
     opens_chat(ana, "caio")
     ana.type("segredo de ana")
@@ -173,7 +173,7 @@ def _third_week(semester):
 
     bia = semester.phones["bia"]
     opens_chat(bia, "prof")
-    bia.sees("(private message)")
+    assert "nota de bia" not in bia.page.content()
     bia.picture("semester-admitted")
     for button in ("Menu", "My name", ASK):
         bia.tap(button)

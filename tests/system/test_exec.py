@@ -5,7 +5,9 @@ import re
 
 import pytest
 
+from coreto import Client
 from coreto.cli import main
+from coreto.commands.chat.saved_users import FileMemory
 from coreto.commands.interpreter.execute import execute_alone
 from tests.support.program import Finished, run
 from tests.support.waiting import wait_until
@@ -55,6 +57,15 @@ def test_data_returned_by_a_command_is_printed_as_json(exec_):
     assert {row["name"] for row in rows} == {"s1", "s2", "s3"}
     assert json.loads(exec_("--json", "faults").stdout)["rows"] == []
     assert json.loads(exec_("--json", "status s3").stdout)["facts"]["coordinator"] == "s3"
+
+
+def test_user_flag_uses_the_code_that_the_chat_has_saved(exec_, cluster, tmp_path, monkeypatch):
+    monkeypatch.setattr("coreto.cli.operate.control.default_folder", tmp_path.joinpath)
+    with Client(cluster.broker) as client:
+        code, cluster_id = client.protect("zelia"), client.status()["cluster"]
+    assert "is protected" in exec_("--user", "zelia", "history @zelia").stderr
+    FileMemory.for_broker(tmp_path / "chat", "another address").codes.keep("zelia", code, cluster_id)
+    assert exec_("--user", "zelia", "history @zelia").returncode == 0
 
 
 def test_user_flag_logs_in_for_commands_that_need_a_user(exec_):

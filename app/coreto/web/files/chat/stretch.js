@@ -80,6 +80,8 @@ export class Stretch {
     const touches = this.last && (!more || messages[0].index <= this.last.index);
     const fits = this.#moves || this.#hasRoomFor(messages.filter((one) => one.index > (this.last?.index ?? 0)));
     if (touches && fits) {
+      // A name's earlier private messages appear once the teacher has confirmed its owner.
+      if (more && messages[0].index < this.messages[0].index) this.hasOlder = true;
       this.#merge(messages, "end");
       this.hasNewer = false;
     } else if (this.#moves || !this.last) Object.assign(this, { messages, hasOlder: more, hasNewer: false });
