@@ -75,6 +75,22 @@ def test_fault_keys_leave_the_cluster_alone_in_a_sandbox_and_keep_their_labels_i
 def test_card_that_kills_the_last_follower_and_then_writes_is_refused_at_once(page):
     add_lesson(page, KILLS_THEN_WRITES)
     start(page, "aula.md")
-    for _press in range(3):
+    for _press in range(2):
         act(page, ".lesson-advance")
+    # As on a busy machine, the page hears of the kill only after the command has returned.
+    page.evaluate("""() => {
+        const { link } = coreto.app;
+        const { onLine } = link;
+        link.onLine = (line) => setTimeout(() => onLine(line), 500);
+    }""")
+    act(page, ".lesson-advance")
     expect(page.locator(".lesson-result .bad")).to_contain_text("Not sent.")
+
+
+def test_card_carries_out_an_irreversible_decision_without_a_question(page):
+    add_lesson(page, "# Hidden\n\n### It is hidden.\n\n```\n> oi\n> /class hide @prof\n```\n\n**Chat.** It is gone.\n")
+    assert page.evaluate("coreto.talk.enter('prof')") == {}
+    start(page, "aula.md")
+    act(page, ".lesson-advance")
+    expect(page.locator(".chat-said")).to_have_count(1)
+    expect(page.locator(".chat-text")).not_to_have_text("oi")

@@ -73,7 +73,9 @@ async function runCardCommand(command, line, card) {
     await runLine(talk, HOME, line);
     return "";
   }
-  const { error } = await runCommand(line, command === "slow-disk" ? undoOf(line, card) : undefined);
+  const answer = await runCommand(line, command === "slow-disk" ? undoOf(line, card) : undefined);
+  // A card is a script, which isn't asked before an irreversible decision.
+  const { error } = command === "class" && answer.confirm ? await runCommand(answer.confirm) : answer;
   if (error) return error;
   if (command === "partition") await afterCommand(isElectionOver);
   if (command === "skew" && card.tab === "clocks") await afterCommand(hasClockRound);

@@ -9,7 +9,9 @@ import { objectionsTo } from "../model/challenge.js";
 import { isFinal } from "../model/facts.js";
 import { socketSurprises } from "../sockets/sandbox.js";
 import { language } from "../texts/catalogue.js";
+import { chatTexts } from "../texts/chat.js";
 import { logIn, write } from "./action.js";
+import { confirmed } from "./confirmation.js";
 import { afterCommand, catchUp, isElectionOver, until } from "./waiting.js";
 
 const GOAL_TIMEOUT_MS = 10_000; // maximum wait until the goal is reached; an election or a round of clocks may be under way
@@ -32,6 +34,15 @@ async function send(text, channel) {
   return error ? { error } : { messages: [{ ...(await write(text, channel)), time: clusterHistory().last }] };
 }
 
+/** Run a command, and ask its question if it has one. @param {string} line @returns {Promise<any>} */
+async function runAndAsk(line) {
+  const answer = await app.link.post("run", { line, lang: language() });
+  if (!answer.confirm) return answer;
+  const { titles, yes } = chatTexts();
+  const isConfirmed = await confirmed({ title: titles.confirm, warning: answer.done, yes });
+  return runAndAsk(isConfirmed ? answer.confirm : "no");
+}
+
 /** Write a message, or type a command. @param {string} line */
 export async function enterLine(line) {
   goLive();
@@ -39,7 +50,7 @@ export async function enterLine(line) {
   const { command, arguments: commandArguments } = await talk.ask("read", { line });
   if (command === "help") return { reply: await helpFor(commandArguments.command) };
   if (command === "publish") return send(commandArguments.text, commandArguments.channel);
-  const { error, done = "", sentences = [done] } = await app.link.post("run", { line, lang: language() });
+  const { error, done = "", sentences = [done] } = await runAndAsk(line);
   if (error) return { error };
   await catchUp();
   await until(isElectionOver, ELECTION_MS);
