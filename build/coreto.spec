@@ -125,8 +125,6 @@ def is_for_exercises(module):
         return True
     if package == "coreto":
         return rest.partition(".")[0] in ("", "exercises", "texts")
-    if package in ("asyncio", "concurrent"):
-        return sys.version_info >= (3, 14)  # there the debugger imports them
     if package in sys.stdlib_module_names:
         return package not in ("email", "http", "multiprocessing", "sqlite3", "xml")
     return package in ("msgpack", "msgspec", "psutil", "typing_extensions")

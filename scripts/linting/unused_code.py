@@ -112,7 +112,7 @@ class Module:
 
     def _class(self, node: ast.ClassDef) -> Unit:
         unit = Unit(self, node.name, node.lineno, None, node, is_implicit(node))
-        unit.code += [*node.bases, *node.keywords, *node.decorator_list]
+        unit.code += [*node.bases, *node.keywords, *node.decorator_list, *node.type_params]
         is_enum = any(re.search(r"Enum|Flag", ast.unparse(base)) for base in node.bases)
         fields = {name for child in node.body for name in assigned_names(child)}
         for child in node.body:
@@ -301,7 +301,7 @@ class Search:
                 source, _dot, name = base.rpartition(".")
                 try:
                     kind = getattr(builtins if source == "builtins" else importlib.import_module(source), name)
-                except (ImportError, AttributeError):
+                except ImportError, AttributeError:
                     return {member.name for member in unit.members}
                 names.update(dir(kind))
         return names

@@ -57,7 +57,7 @@ def is_running(pid):
     """Whether the process runs; it may end during the check."""
     try:
         return lives(pid)
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

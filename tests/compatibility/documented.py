@@ -20,7 +20,6 @@ import msgspec
 
 import coreto
 from coreto.cli.parser import build
-from tests.support.archives import AS_DATA
 from tests.support.pages import shown_cluster
 from tests.support.program import run
 
@@ -144,7 +143,7 @@ def observed():
 def on_files():
     """Yield exit statuses and JSON keys of commands that need no running cluster, and the places of CSV columns."""
     with tempfile.TemporaryDirectory() as name, contextlib.chdir(name):
-        shutil.unpack_archive(FILES / "data-4b4d2ac1.tar.xz", "data", **AS_DATA)
+        shutil.unpack_archive(FILES / "data-4b4d2ac1.tar.xz", "data")
         shutil.copy(FILES / "capture-4b4d2ac1.pcap.gz", "run.pcap.gz")
         shutil.copy(FILES / "scenario.toml", "scenario.toml")
         for number, command in enumerate(IN_TURN):

@@ -3,7 +3,6 @@
 import shutil
 from pathlib import Path
 
-from tests.support.archives import AS_DATA
 from tests.support.program import run
 
 FILES = Path(__file__).with_name("files")
@@ -12,7 +11,7 @@ GERAL = [f"mensagem {number} ✓" for number in range(1, 14)]
 
 def unpacked(name, folder):
     """Unpack one of the folders, and return its path."""
-    shutil.unpack_archive(FILES / f"{name}.tar.xz", folder / name, **AS_DATA)
+    shutil.unpack_archive(FILES / f"{name}.tar.xz", folder / name)
     return folder / name
 
 

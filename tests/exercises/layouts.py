@@ -132,7 +132,7 @@ def passes_in_python(project, folder):
             node = importlib.import_module(project.module).Mine()
             node.clock = 1
             return node.merged(5) == 6
-        except (ImportError, NameError, AttributeError):
+        except ImportError, NameError, AttributeError:
             return False
 
 

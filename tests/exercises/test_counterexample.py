@@ -212,7 +212,8 @@ def check_actions(sentences, step, disk):
     stated, unlisted = [], 0
     for sentence in sentences:
         if sentence.startswith("sends "):
-            message, _to, receivers = sentence.rpartition(" to ")
+            assert not re.search(r", \d+ \(", sentence), "a remark must not seem to cover several receivers"
+            message, _to, receivers = sentence.replace("; to ", ", ").rpartition(" to ")
             stated += [f"{message} to {receiver}" for receiver in receivers.split(", ")]
         elif sentence.startswith("actions not shown"):
             unlisted = int(sentence.split()[-1])

@@ -240,7 +240,7 @@ def test_bug_in_the_teachers_exercise_file_fails_no_student(coreto):
         "bia/mine.py": HASTY,
         "bia/task.py": LENIENT_TASK,
         "caio/mine.py": edited(RIGHT, {"transaction=name": "transaction=''"}),
-        "dora/Node.java": "class Node {}",
+        "dora/node.rb": "class Node; end",
     }
     for name, text in files.items():
         Path("class", name).parent.mkdir(parents=True, exist_ok=True)
@@ -249,7 +249,7 @@ def test_bug_in_the_teachers_exercise_file_fails_no_student(coreto):
     rows = json.loads(finished.stdout)["files"]
     assert [row["result"] for row in rows] == ["passed", "failed", "no verdict", "no solution"]
     assert rows[1]["line"] == line_with("self.report", HASTY)
-    assert "written in Java" in rows[-1]["sentence"]
+    assert "written in Ruby" in rows[-1]["sentence"]
     assert (finished.returncode, finished.stderr.count("IndexError")) == (2, 1)
 
 

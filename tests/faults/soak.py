@@ -173,7 +173,7 @@ class Soak:
     def _said(self, client: PlainClient, topic: str, upto: dict[str, int]) -> bool:
         try:
             upto[topic] = _say(client, topic)
-        except (AssertionError, NoAnswerError):
+        except AssertionError, NoAnswerError:
             return False
         return True
 

@@ -44,6 +44,7 @@ MEASUREMENTS = (
     "measure exercises --only lamport",
     "measure failover --trials 1",
     "measure idle --messages 100 --seconds 1",
+    "measure languages --runs 1 --seeds 0-1",
     "measure library --messages 100 --runs 1 --clusters 1",
     "measure logs --pairs 1 --kills 1",
     "measure memory --messages 2000 --runs 1",

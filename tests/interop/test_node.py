@@ -16,7 +16,7 @@ SKEW_MS = 5_000
 def run_node(script, cluster):
     """Run a script against the cluster and return what it printed."""
     node = shutil.which("node")
-    assert node, "node was not found: install Node.js 18 or newer, then run scripts/test"
+    assert node, "node was not found: install Node.js 26 or newer, then run scripts/test"
     assert (SCRIPTS / "node_modules").is_dir(), "the libraries for Node are missing: run scripts/test"
     finished = subprocess.run(
         [node, SCRIPTS / script, cluster.broker, cluster.proxy],

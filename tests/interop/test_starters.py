@@ -131,7 +131,7 @@ def commands(tmp_path_factory: pytest.TempPathFactory) -> Commands:
 def scripts(folder: Path, part: str) -> dict[str, list[str | Path]]:
     """How the starters are run that need no compiler; Node finds libraries only in folders above the script."""
     node = shutil.which("node")
-    assert node, "node was not found: install Node.js 18 or newer, then run scripts/test"
+    assert node, "node was not found: install Node.js 26 or newer, then run scripts/test"
     assert NODE_MODULES.is_dir(), "the libraries for Node are missing: run scripts/test"
     if not (folder / "node_modules").exists():
         (folder / "node_modules").symlink_to(NODE_MODULES, target_is_directory=True)

@@ -165,7 +165,7 @@ def enter_namespace(space: str) -> None:
             raise NoNamespacesError(os.strerror(ctypes.get_errno()))
 
 
-def _in_space(space: str, act: Callable[[], Anything]) -> Anything:
+def _in_space[Anything](space: str, act: Callable[[], Anything]) -> Anything:
     results: list[Anything] = []
     errors: list[BaseException] = []
 

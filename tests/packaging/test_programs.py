@@ -333,7 +333,7 @@ def stat_of(number):
     """Return the fields of /proc/PID/stat after the program's name: state, parent, …; None if it has ended."""
     try:
         return Path(f"/proc/{number}/stat").read_text("utf-8").rpartition(")")[2].split()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
 
 

@@ -272,7 +272,7 @@ def _page_process(program):
 def _answers(page):
     try:
         return "rows" in page.run("/users")
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return False
 
 

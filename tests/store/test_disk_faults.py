@@ -66,7 +66,7 @@ def test_damage_to_a_file_is_reported_or_leaves_the_data_unchanged(whole, tmp_pa
     (copy / FILE_NAME).write_bytes(raw)
     try:
         damages, found, configs, promised, replica = read_everything(copy)
-    except (StoreError, DiskError, DamageError):
+    except StoreError, DiskError, DamageError:
         return
     assert (tuple(promised), replica) == (PROMISED, "id-s1")
     if not damages:

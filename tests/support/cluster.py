@@ -24,7 +24,7 @@ LEFT_SOCKETS_FAIL = "error:a socket is left open:ResourceWarning"
 
 LOGGED = re.compile(r"\d\d:\d\d:\d\d ")
 
-RUNNING: list["Cluster"] = []
+RUNNING: list[Cluster] = []
 """The running clusters, whose output is printed after a failed test."""
 
 
@@ -186,7 +186,7 @@ class Cluster:
             RUNNING.remove(self)
 
 
-def _forward(process: subprocess.Popen[str], lines: "queue.Queue[str]") -> None:
+def _forward(process: subprocess.Popen[str], lines: queue.Queue[str]) -> None:
     assert process.stdout is not None
     for line in process.stdout:
         lines.put(line)

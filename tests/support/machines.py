@@ -81,7 +81,7 @@ def position(counter: int, index: int, name: str = "a") -> Position:
     return Position(epoch(counter, name), index)
 
 
-def from_peer(name: str, message: M, incarnation: int = 1, cluster: str = CLUSTER) -> M:
+def from_peer[M: msgspec.Struct](name: str, message: M, incarnation: int = 1, cluster: str = CLUSTER) -> M:
     """Return the message as sent by the server with this name."""
     return msgspec.structs.replace(message, cluster=cluster, sender=replica(name), incarnation=incarnation)
 

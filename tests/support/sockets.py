@@ -17,7 +17,7 @@ Anything = TypeVar("Anything")
 AnyWorker = TypeVar("AnyWorker", bound=Worker)
 
 
-def within(seconds: float, action: Callable[[], Anything], what: str) -> Anything:
+def within[Anything](seconds: float, action: Callable[[], Anything], what: str) -> Anything:
     """Return the result of `action`; fail with `what` if it takes too long, and raise its errors."""
     results: list[Anything] = []
     errors: list[BaseException] = []

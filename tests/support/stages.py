@@ -48,7 +48,7 @@ class Stage:
         items[:] = [item for item in items if groups[item] == self._group]
 
     @pytest.hookimpl(wrapper=True)  # around the hook that overwrites the file of --junitxml
-    def pytest_sessionfinish(self, session: pytest.Session) -> Generator[None, None, None]:
+    def pytest_sessionfinish(self, session: pytest.Session) -> Generator[None]:
         if hasattr(session.config, "workerinput"):
             return (yield)
         if session.shouldfail:

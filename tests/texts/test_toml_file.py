@@ -1,6 +1,5 @@
 """A hand-written TOML file is read as it was meant, or each error has its line, its key and a suggestion."""
 
-import sys
 import tomllib
 from pathlib import Path
 from typing import Annotated, Literal
@@ -57,11 +56,6 @@ def errors(text):
         ("a = [s1, s2]", "x:1: a: separate the items with commas, and put each string in quotes."),
         ('a = "say "oi""', "x:1: a: something follows the closing quotes"),
         ('a = "dados\\"', "x:1: a: text that contains \\ needs single quotes"),
-        pytest.param(
-            "a = { b = 1,\nc = 2 }",
-            "x:1: a: a table in braces must be on one line",
-            marks=pytest.mark.skipif(sys.version_info >= (3, 15), reason="Python reads TOML 1.1, which allows this"),
-        ),
         ("a = 1\x00", "x:1: a: remove the invisible character U+0000 from this line."),
         ("<!DOCTYPE html>\n<html>", "x:1: this is a web page"),
         ("a" + ".a" * 30_000 + " = 1", "x:1: a key has more than 16 parts."),

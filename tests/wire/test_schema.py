@@ -63,7 +63,7 @@ def test_schema_accepts_what_the_proxy_publishes():
     published = [one["decoded"] for one in VECTORS["publications"] if one["at"] == "proxy"]
     families = ["announcements" if one["service"] == "election" else "publications" for one in published]
     assert set(families) == {"announcements", "publications"}
-    assert all(map(fits, families, published))
+    assert all(map(fits, families, published, strict=False))
 
 
 @pytest.mark.parametrize("service", READERS)

@@ -11,7 +11,7 @@ With a `rate` the loop is open: requests are sent on a fixed schedule, and laten
 The latency then includes the time that a request waits because an earlier reply was slow (Schroeder, Wierman and
 Harchol-Balter, NSDI 2006).
 
-Times come from `time.perf_counter`: on Windows before Python 3.13, `time.monotonic` moves in steps of 15.6 ms.
+Times come from `time.perf_counter`, the finest clock.
 """
 
 from __future__ import annotations

@@ -253,7 +253,7 @@ def nats_addresses(text: str) -> tuple[str, ...]:
         return read_addresses(as_typed(text if "://" in text else read_file(Path(text), ADDRESSES_BYTES_MAX)))
     except UnreadableError as error:
         raise ArgumentTypeError(f"{text}: {error}") from None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         error_text = _("use nats://HOST:PORT, or the name of a file with addresses in this form")
         raise ArgumentTypeError(error_text) from None
 

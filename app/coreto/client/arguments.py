@@ -158,7 +158,7 @@ def check_request(data: dict[str, Any]) -> None:
         argument = _ARGUMENT_OF_FIELD.get(field, field)
         try:
             size = len(encode(value, "msgpack"))
-        except (TypeError, OverflowError):
+        except TypeError, OverflowError:
             raise ArgumentError(
                 _("`{name}` cannot be sent: MessagePack cannot encode {value}.", name=argument, value=f"{value!r:.80}")
             ) from None

@@ -259,7 +259,7 @@ class Membership:
                 self._ask_server(server, "channels", {"level": "linear"})
             except RefusedError as error:
                 return error.code
-            except (UnreachableError, TimedOutError, ProtocolError):
+            except UnreachableError, TimedOutError, ProtocolError:
                 continue
         return ""
 

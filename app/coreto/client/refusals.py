@@ -39,7 +39,7 @@ def error_text_of(data: Mapping[str, Any]) -> str:
     fields = data.get("fields") or {}
     try:
         return _(SENTENCES[str(data["rule"])], **fields)
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         return server_text
 
 

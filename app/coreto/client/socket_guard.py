@@ -26,7 +26,7 @@ import threading
 import weakref
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from coreto.client.errors import ClientError, ClosedError
 from coreto.net.sockets import Context, make_context
@@ -35,10 +35,6 @@ from coreto.texts import _
 
 class _Closable(Protocol):
     def close(self) -> None: ...
-
-
-Sockets = TypeVar("Sockets", bound=_Closable)
-Result = TypeVar("Result")
 
 
 class InUseError(Exception):
@@ -80,7 +76,7 @@ class SharedContext:
             self._pid = os.getpid()
 
 
-class SocketGuard(Generic[Sockets]):
+class SocketGuard[Sockets: _Closable]:
     """Opens sockets on first use, and closes them no later than when their `owner` is garbage-collected."""
 
     def __init__(self, owner: object, context: Context | None, open_sockets: Callable[[Context], Sockets]) -> None:
@@ -108,7 +104,7 @@ class SocketGuard(Generic[Sockets]):
         self._reset_after_fork()
         return self._given_context
 
-    def use(
+    def use[Result](
         self, work: Callable[[Sockets], Result], wait_seconds: float, shared: SharedContext | None = None
     ) -> Result:
         """Call `work` as the only user of the sockets. If it takes long, it must call `check_open` now and then.
@@ -151,7 +147,7 @@ class SocketGuard(Generic[Sockets]):
             with self._lock:
                 self._close_sockets()
 
-    def _run(self, work: Callable[[Sockets], Result], shared: SharedContext | None) -> Result:
+    def _run[Result](self, work: Callable[[Sockets], Result], shared: SharedContext | None) -> Result:
         """Call `work` with open sockets. After any exception but a `ClientError`, close them; the next use opens new
         ones."""
         try:

@@ -178,7 +178,7 @@ class Subscription:
             while self._must_wait:
                 try:
                     deadline = self._guard.use(partial(self._turn, wait=wait), wait_seconds=0, shared=_ASYNC_CONTEXT)
-                except (InUseError, ClosedError):  # another thread is using the driver, or has closed it
+                except InUseError, ClosedError:  # another thread is using the driver, or has closed it
                     deadline = time.monotonic() + CHECK_SECONDS
                 if deadline is not None:
                     self._must_yield = False

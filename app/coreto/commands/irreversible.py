@@ -6,17 +6,14 @@ The command owns the question. A button in the web interface runs that command, 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from coreto.commands.question import ask_to_confirm
 from coreto.commands.session import ChatSession
 from coreto.output.results import Done, Result
 from coreto.texts import _
 
-Outcome = TypeVar("Outcome", bound=Result)
 
-
-def ask_before_loss(
+def ask_before_loss[Outcome: Result](
     session: ChatSession, question: str, action: Callable[[], Outcome], *, line: str, also_yes: str = ""
 ) -> Done | Outcome:
     """Run `action` once a person has answered yes to `question`, which says what will be lost. A script isn't asked.

@@ -14,12 +14,9 @@ import heapq
 from collections import deque
 from collections.abc import Callable
 from math import inf
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class Deadlines(Generic[T]):
+class Deadlines[T]:
     """A collection of keys, each with a deadline."""
 
     def __init__(self, is_relevant: Callable[[T], bool] = lambda key: True) -> None:

@@ -6,16 +6,13 @@ Each group is sent as one ZeroMQ message, a *frame*. That is cheaper than a mess
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
 
 ITEMS_PER_FRAME = 256
 BYTES_PER_FRAME = 1024 * 1024
 """Maximum bytes in a frame. A single item that is larger gets a frame of its own."""
 
 
-def in_frames(items: Sequence[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+def in_frames[T](items: Sequence[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
     """Yield `items` in order, in groups that each fit into one frame. `size_of` returns the bytes of an item."""
     frame: list[T] = []
     frame_bytes = 0

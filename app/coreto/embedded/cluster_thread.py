@@ -18,8 +18,8 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
-from queue import Empty, Queue, SimpleQueue  # noqa: TID251
-from typing import NamedTuple, TypeVar
+from queue import Empty, Queue, SimpleQueue
+from typing import NamedTuple
 
 from coreto.client.errors import ClientError, ClosedError, new_cancel_token
 from coreto.embedded.advice import with_arguments_for_flags
@@ -46,8 +46,6 @@ NOTICES_MAX = 10
 PORT_BLOCK = 64
 """Ports are reserved in blocks of this size, by a `claim` of the block's first port. A cluster needs at most two."""
 
-Result = TypeVar("Result")
-
 
 class _Job(NamedTuple):
     """What to run in a new thread, and the token that cancels it."""
@@ -72,8 +70,7 @@ class ClusterThread:
         self._thread = ThreadGroup(self._fail)
         self._jobs: SimpleQueue[_Job | None] = SimpleQueue()
         """The jobs for the cluster's thread; None stops the cluster. The garbage collector may call `request_stop` at
-        any moment, and only a `SimpleQueue` allows a `put` from there. Call its `get` without a timeout: in Python
-        3.11, that timeout may never expire."""
+        any moment, and only a `SimpleQueue` allows a `put` from there."""
         self._stop_token = CancelToken(_closed_error)
         self._failure: Exception | None = None
         self._notices: deque[str] = deque(maxlen=NOTICES_MAX)
@@ -89,7 +86,7 @@ class ClusterThread:
             self.close()
             raise
 
-    def call(self, work: Callable[[Cluster, CancelToken], Result]) -> Result:
+    def call[Result](self, work: Callable[[Cluster, CancelToken], Result]) -> Result:
         """Run `work` in another thread, and return its result or raise its error. Its token is cancelled if the caller
         stops waiting, as after Ctrl-C."""
         self.check_running()

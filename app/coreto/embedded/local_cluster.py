@@ -105,7 +105,7 @@ class LocalCluster:
 def _absolute_path(data: str | os.PathLike[str]) -> Path:
     try:
         return Path(data).expanduser().absolute()
-    except (TypeError, RuntimeError):  # `RuntimeError`: `~name` names an unknown user
+    except TypeError, RuntimeError:  # `RuntimeError`: `~name` names an unknown user
         raise ArgumentError(_("`data` must be the path of a folder; it is {value}.", value=repr(data))) from None
 
 

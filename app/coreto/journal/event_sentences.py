@@ -147,7 +147,7 @@ def utc_moment(seconds: float) -> str:
     """Return a Unix time as a date and time in UTC, or as a number if no calendar has it."""
     try:
         return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M:%S")
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return f"{seconds:g}"
 
 

@@ -20,15 +20,12 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar, copy_context
-from typing import TypeVar
 
 CHECK_SECONDS = 0.1
 """Maximum seconds between two calls of `check`, in a wait that a token cannot wake."""
 SLICE_SECONDS = 0.5
 """Longest single wait. A signal does not always interrupt a wait: not on Windows, and not if the system delivers it to
 another thread. Its handler, which may cancel a token, then runs only when the wait is over."""
-
-Result = TypeVar("Result")
 
 
 class CancelToken:
@@ -63,7 +60,7 @@ _active_tokens: ContextVar[tuple[CancelToken, ...]] = ContextVar("active_tokens"
 """The tokens that this thread runs under."""
 
 
-def run_cancellable(work: Callable[[], Result], *tokens: CancelToken) -> Result:
+def run_cancellable[Result](work: Callable[[], Result], *tokens: CancelToken) -> Result:
     """Call `work` under these tokens, in addition to those that the thread runs under already."""
 
     def run() -> Result:
@@ -118,8 +115,7 @@ class CancellableEvent:
         self._tokens = tokens
         self._is_set = False
         self._wakeup = threading.Lock()
-        """Released to wake the waiting thread. A `SimpleQueue` would not do: in Python 3.11, its `get` waits for ever
-        if the timeout passes just as it begins."""
+        """Released to wake the waiting thread."""
         self._wakeup.acquire()
 
     def set(self) -> None:

@@ -273,7 +273,7 @@ def received_bytes(descriptor: int) -> int | None:
         finally:
             connection.detach()  # or Python would close ZeroMQ's descriptor together with this object
         fcntl.ioctl(descriptor, termios.FIONREAD, unread_bytes)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     (total_bytes,) = _BYTES_RECEIVED.unpack_from(tcp_info, _BYTES_RECEIVED_OFFSET)
     # The kernel counts all that has arrived, including what ZeroMQ has not taken from it yet.
@@ -286,7 +286,7 @@ def borrow_socket(descriptor: int) -> Iterator[system.socket | None]:
     afterwards."""
     try:
         connection = system.socket(fileno=descriptor)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         yield None
         return
     try:

@@ -60,7 +60,7 @@ def _bind_both(client_socket: Socket, peer_socket: Socket, address: str, flag: s
                 bind_with_retries(peer_socket, peer_address)
             else:
                 peer_socket.bind(peer_address)
-        except (ValueError, zmq.ZMQError):
+        except ValueError, zmq.ZMQError:
             client_socket.unbind(client_address)
             if not tries_left:
                 raise AddressError(NO_PEER_PORT, flag, address=client_address, step=PEER_PORT_STEP) from None

@@ -97,5 +97,5 @@ def _registry_values(key_name: str) -> dict[str, object]:
         with winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, key_name) as key:
             _key_count, value_count, _changed_at = winreg.QueryInfoKey(key)
             return dict(winreg.EnumValue(key, number)[:2] for number in range(value_count))
-    except (ImportError, OSError):
+    except ImportError, OSError:
         return {}

@@ -62,7 +62,7 @@ def _bind_error(host: str, port: int) -> int | None:
             probe.bind((host, port))
     except OSError as error:
         return error.errno or errno.EINVAL
-    except (OverflowError, TypeError):  # no port, or no host name
+    except OverflowError, TypeError:  # no port, or no host name
         return errno.EINVAL
     return None
 

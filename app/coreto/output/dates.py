@@ -35,7 +35,7 @@ def day_of(seconds: float) -> str:
     """Return the local date, or dashes if the time is too far in the past or future."""
     try:
         day = datetime.fromtimestamp(seconds)
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return "--"
     return _("{year:04}-{month:02}-{day:02}", year=day.year, month=day.month, day=day.day)
 
@@ -44,7 +44,7 @@ def with_zone(seconds: float) -> str:
     """Return the local date and time with the UTC offset."""
     try:
         return datetime.fromtimestamp(seconds).astimezone().isoformat(sep=" ", timespec="seconds")
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return "-"
 
 
@@ -62,7 +62,7 @@ def time_of_day(value: object) -> str:
     """Return the local date and time with milliseconds, or a dash if the value is not a valid time."""
     try:
         return datetime.fromtimestamp(float(str(value))).isoformat(sep=" ", timespec="milliseconds")
-    except (TypeError, ValueError, OverflowError, OSError):
+    except TypeError, ValueError, OverflowError, OSError:
         return "-"
 
 
@@ -79,6 +79,6 @@ def _read_iso_time(text: str) -> float | None:
     for iso_text in (text, today):
         try:
             return datetime.fromisoformat(iso_text).timestamp()
-        except (ValueError, OverflowError, OSError):
+        except ValueError, OverflowError, OSError:
             continue
     return None

@@ -166,7 +166,7 @@ def clock_time(seconds: float, timespec: str = "seconds") -> str:
     """Format Unix time as the local time of day, or as dashes if it is out of range."""
     try:
         return datetime.fromtimestamp(seconds).time().isoformat(timespec)
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return "--:--:--"
 
 

@@ -59,6 +59,6 @@ def is_screen_reader_on() -> bool:
         return False
     try:
         result = subprocess.run(command, capture_output=True, text=True, timeout=ANSWER_SECONDS, check=False)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return False
     return result.stdout.strip() in ("true", "1")

@@ -20,7 +20,7 @@ def has_waiting_input(terminal: TextIO) -> bool:
 
     try:
         settings = termios.tcgetattr(terminal)
-    except (termios.error, OSError):  # not a real terminal
+    except termios.error, OSError:  # not a real terminal
         return False
     if select.select([terminal], [], [], WAIT_SECONDS)[0]:
         return True

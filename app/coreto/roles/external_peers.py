@@ -67,7 +67,7 @@ class ExternalPeers:
         try:
             inner = numeric_address(inner_address(address, self._key))
             dealer = connected_socket(self._context, zmq.DEALER, inner, queue_until_connected=True, key=self._key)
-        except (AddressError, ValueError):
+        except AddressError, ValueError:
             return None
         if len(self._connections) >= CONNECTIONS_MAX:
             self._disconnect(next(iter(self._connections)))

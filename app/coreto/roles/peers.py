@@ -76,7 +76,7 @@ class Peers:
         try:
             peer_port_address = inner_address(address, self._key)  # with a key, peers have a port of their own
             link = self._worker.connect(name, peer_port_address, self._open_dealer, self._close_dealer)
-        except (AddressError, ValueError):
+        except AddressError, ValueError:
             # The reference might have a wrong address. The peer is unreachable until the reference has the right one.
             return
         peer = _Peer(name, link=link, address=address, last_used=self._send_count)

@@ -102,7 +102,7 @@ def has_intact_tables(folder: Path) -> bool:
                     rows = tables.read_next(cursor, ROWS_AT_ONCE)
                     if table not in CHECKED and not are_intact_rows(rows):
                         return False
-        except (WrongTablesError, sqlite3.OperationalError):  # the second for text that is no longer UTF-8
+        except WrongTablesError, sqlite3.OperationalError:  # the second for text that is no longer UTF-8
             return False
     return True
 

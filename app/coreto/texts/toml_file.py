@@ -14,7 +14,7 @@ from collections.abc import Iterable, Sequence
 from functools import cached_property
 from itertools import islice
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -27,8 +27,6 @@ BYTES_MAX = 100_000
 """Default maximum size of a file."""
 PROBLEMS_MAX = 20
 """Maximum errors reported for one file."""
-
-T = TypeVar("T")
 
 
 class Problem(msgspec.Struct, frozen=True, rename={"description": "what"}):
@@ -73,7 +71,7 @@ class TomlFile:
         except TomlSyntaxError as error:
             raise TomlError(name, [Problem(error.line, error.key, _with_full_stop(error.reason))]) from None
 
-    def convert(self, expected_type: type[T]) -> T:
+    def convert[T](self, expected_type: type[T]) -> T:
         """Return the values as `expected_type`, or raise `TomlError`. `toml_shape` lists the possible types."""
         values = with_exact_choices(self.values, expected_type)
         self.refuse(differences(values, expected_type))

@@ -14,7 +14,7 @@ import typing
 from collections.abc import Iterator, Sequence
 from functools import reduce
 from types import NoneType, UnionType
-from typing import Annotated, Any, Literal, TypeAlias
+from typing import Annotated, Any, Literal
 
 import msgspec
 
@@ -25,7 +25,7 @@ from coreto.texts.user_text import excerpt
 
 Difference = tuple[Key, str]
 """A key, and what is wrong with it."""
-TypeHint: TypeAlias = Any
+type TypeHint = Any
 """A type annotation."""
 
 TYPE_DESCRIPTIONS: dict[type, str] = {

@@ -207,8 +207,6 @@ def _cause(message: str, rest: str) -> str:
         return _("remove the invisible character U+{code} from this line", code=f"{ord(rest[0]):04X}")
     if message.startswith("Unclosed"):
         return _("separate the items with commas, and put each string in quotes")
-    if message.startswith("Invalid initial character") and rest[:1] in ("", "}"):
-        return _("a table in braces must be on one line, with no trailing comma")
     return ""
 
 

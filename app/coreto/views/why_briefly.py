@@ -21,7 +21,7 @@ from coreto.views.why import standing_unfit_reports, without_past_faults
 
 Step = tuple[Event, str]
 """An event, and its description."""
-_EventT = TypeVar("_EventT", bound=Event)
+EventT = TypeVar("EventT", bound=Event)
 _ONE_STEP_SECONDS = 0.1
 """Events share a step, and so its time, only if they are this close."""
 
@@ -109,9 +109,9 @@ def order_briefly(steps: Sequence[Step]) -> list[Step]:
     return sorted(brief, key=lambda step: step[0].time)
 
 
-def _bursts(events: Iterable[_EventT]) -> list[list[_EventT]]:
+def _bursts[EventT: Event](events: Iterable[EventT]) -> list[list[EventT]]:
     """Group the events, which are in order of time, into those that may share a step."""
-    bursts: list[list[_EventT]] = []
+    bursts: list[list[EventT]] = []
     for event in events:
         if not bursts or event.time - bursts[-1][0].time > _ONE_STEP_SECONDS:
             bursts.append([])

@@ -181,7 +181,7 @@ def _encode_like(raw: bytes, value: Map) -> bytes:
     try:
         _original, encoding = decode(raw)
         return encode(value, encoding)
-    except (TypeError, ValueError, OverflowError, RecursionError):
+    except TypeError, ValueError, OverflowError, RecursionError:
         return raw
 
 

@@ -89,7 +89,7 @@ class Lookalikes:
             for known_spelling, known_name in self._by_length.get(len(spelling), ()):
                 known_accents = _skeleton(known_name).accents
                 accents_differ = accents and known_accents and accents != known_accents
-                if not accents_differ and all(map(_may_pass_for, spelling, known_spelling)):
+                if not accents_differ and all(map(_may_pass_for, spelling, known_spelling, strict=False)):
                     return known_name
         return ""
 

@@ -124,7 +124,7 @@ def read_announcement(frames: Sequence[bytes]) -> Announcement | None:
         if fields.get("service", "election") != "election":
             return None
         coordinator = _read_coordinator(fields)
-    except (UndecodableError, RefusalError):
+    except UndecodableError, RefusalError:
         return None
     return Announcement(
         coordinator,

@@ -8,7 +8,7 @@ values from that map only through a reader. A reader ignores an optional field t
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -21,7 +21,6 @@ INTEGER_END = 2**64
 """MessagePack has no larger integers, but JSON does."""
 
 Data = Mapping[str, Any]
-Kind = TypeVar("Kind")
 
 
 def read_number(value: object) -> int | float | None:
@@ -46,7 +45,7 @@ def read_names(value: object) -> list[str]:
     return [name for name in value if isinstance(name, str)] if isinstance(value, list | tuple) else []
 
 
-def read_as(kind: type[Kind], value: object) -> Kind:
+def read_as[Kind](kind: type[Kind], value: object) -> Kind:
     """Read a part of a reply that only Coreto's servers send, and that is useless unless it has the exact type."""
     try:
         return msgspec.convert(value, kind)

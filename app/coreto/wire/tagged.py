@@ -7,16 +7,14 @@ The tag `type` inside `data` lets one typed decoder read every kind of message i
 
 from __future__ import annotations
 
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
 from coreto.wire.codec import MALFORMED
 
-Family = TypeVar("Family")
 
-
-class TaggedCodec(Generic[Family]):
+class TaggedCodec[Family]:
     """Writes and reads one family of messages, given as a union of tagged structs."""
 
     def __init__(self, family: Any) -> None:  # noqa: ANN401 -- a union of types has no static type

@@ -76,6 +76,6 @@ def write_timestamp(seconds: float, kind: TimestampKind) -> float | int | str:
         return float(int(seconds * 1000))
     try:
         moment = datetime.fromtimestamp(seconds).astimezone()
-    except (ValueError, OverflowError, OSError):  # a clock set beyond the year 9999
+    except ValueError, OverflowError, OSError:  # a clock set beyond the year 9999
         return seconds
     return moment.strftime("%H:%M:%S") if kind == "hms" else moment.isoformat(timespec="milliseconds")

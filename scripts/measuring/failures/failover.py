@@ -16,7 +16,6 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 from itertools import takewhile
-from typing import TypeVar
 
 from coreto.client.client import Client
 from coreto.wire.log import Epoch
@@ -29,7 +28,6 @@ from tests.support.ports import accepts
 from tests.support.waiting import wait_until
 
 TRIAL_SECONDS = 30.0
-V = TypeVar("V", CrashableCluster, AllInOne)
 
 
 def first_newer(writer: Flood, epoch: Epoch) -> float | None:
@@ -60,7 +58,9 @@ WAYS: dict[str, Callable[[CrashableCluster, str], Callable[[], None]]] = {"kille
 """The ways to lose the coordinator."""
 
 
-def trial(process_cluster: V, writer: Flood, lose: Callable[[V, str], Callable[[], None]]) -> float:
+def trial[V: (CrashableCluster, AllInOne)](
+    process_cluster: V, writer: Flood, lose: Callable[[V, str], Callable[[], None]]
+) -> float:
     """Kill or pause the coordinator once; return the seconds to the next acknowledged write."""
     name = wait_for_coordinator(process_cluster)
     status = process_cluster.statuses()[name]
@@ -118,7 +118,7 @@ def main() -> None:
         tell("/kill broker in coreto up", (without_broker(cluster) for _trial in range(options.trials)))
 
 
-def measure(
+def measure[V: (CrashableCluster, AllInOne)](
     way: str, process_cluster: V, context: Context, lose: Callable[[V, str], Callable[[], None]], trials: int
 ) -> None:
     """Measure one way to lose the coordinator, and print the times."""

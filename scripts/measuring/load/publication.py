@@ -137,7 +137,7 @@ def _compare(context: Context, case: str, clusters: list[_Cluster], bursts: int)
 
 
 def _ratio(ours: list[float], theirs: list[float]) -> str:
-    low, middle, high = statistics.quantiles(map(truediv, ours, theirs), n=4)
+    low, middle, high = statistics.quantiles(map(truediv, ours, theirs, strict=False), n=4)
     return f"{middle:.2f} (half of the pairs: {low:.2f} to {high:.2f})"
 
 

@@ -158,7 +158,7 @@ def _job(case: str, entrance: str, options: argparse.Namespace) -> Job:
 
 
 def pairs_of(figures: Figures, ours: System, theirs: System, entrance: str, case: str) -> list[Pair]:
-    return list(map(Pair, figures[ours.name, entrance, case], figures[theirs.name, entrance, case]))
+    return list(map(Pair, figures[ours.name, entrance, case], figures[theirs.name, entrance, case], strict=False))
 
 
 def interval(pairs: Sequence[Pair]) -> tuple[float, float, float]:

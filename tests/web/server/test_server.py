@@ -334,7 +334,7 @@ def test_error_in_a_background_task_is_reported_and_the_web_server_keeps_running
 def _answers(site):
     try:
         return site.ask("/").status == 200
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return False
 
 

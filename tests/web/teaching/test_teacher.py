@@ -88,7 +88,7 @@ def test_guided_tour_goes_from_a_message_to_an_election_and_the_log_tab_matches_
         try:
             check_log(log_on_screen(page), disks_of(shown, tmp_path))
             break
-        except (AssertionError, sqlite3.DatabaseError):
+        except AssertionError, sqlite3.DatabaseError:
             if time.monotonic() > deadline:
                 raise
             page.wait_for_timeout(200)

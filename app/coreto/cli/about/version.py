@@ -57,5 +57,5 @@ def commit(package: Path = _PACKAGE) -> str:
         return subprocess.run(
             git_command, capture_output=True, text=True, timeout=GIT_SECONDS, check=False
         ).stdout.strip()
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""

@@ -51,7 +51,7 @@ def default_server_name() -> str:
 def _has_joined(name: str) -> bool:
     try:
         return read_bootstrap_record(server_folder(name)) is not None
-    except (StoreError, OSError):  # the data exists, but is damaged or in use; starting the server reports that
+    except StoreError, OSError:  # the data exists, but is damaged or in use; starting the server reports that
         return True
 
 

@@ -34,7 +34,7 @@ def run_tour(options: argparse.Namespace) -> int:
     )
     try:
         report = _give_tour(options, folder, narrator)
-    except (BrokenPipeError, TimedOutError):  # each is an `OSError`, but none is about the folder
+    except BrokenPipeError, TimedOutError:  # each is an `OSError`, but none is about the folder
         raise
     except OSError as error:
         message = _(

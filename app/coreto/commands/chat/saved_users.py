@@ -107,5 +107,5 @@ def _read_user_file(file: Path) -> SavedUser | None:
         if file.stat().st_size > BYTES_MAX:
             return None
         return msgspec.json.decode(file.read_bytes(), type=SavedUser)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None

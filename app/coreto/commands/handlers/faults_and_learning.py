@@ -11,7 +11,6 @@ step of the path.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TypeVar
 
 import msgspec
 
@@ -30,7 +29,6 @@ from coreto.output.results import ALL_WORDS, Column, Done, Rows
 from coreto.texts import N_, _, language
 from coreto.texts.quantities import UnreadableError
 
-RequestT = TypeVar("RequestT", bound=ControlRequest)
 FIRST_STEPS = ("first-steps", "tour")
 """The arguments of /learn that show the table of /tour. `tour` is the step's name in `coreto learn`."""
 ALL_ROLES = ("all", "todos")
@@ -263,7 +261,7 @@ def _resolve_all(session: ChatSession, fault: type[AnyRoleFault]) -> str:
     return ",".join(names)
 
 
-def _parse_request(parse: Callable[[], RequestT]) -> RequestT:
+def _parse_request[RequestT: ControlRequest](parse: Callable[[], RequestT]) -> RequestT:
     try:
         return parse()
     except UnreadableError as error:

@@ -277,7 +277,7 @@ def _lessons_with_unsaved_votes(session: ChatSession) -> list[str]:
         return []
     try:
         return list(session.need_control().info().get("unsaved_votes", ()))
-    except (ChatError, ClientError):
+    except ChatError, ClientError:
         return []
 
 
@@ -305,7 +305,7 @@ def _has_majority_elsewhere(session: ChatSession) -> bool:
     """Whether the live voters on other machines are a majority, so that the chat goes on without this machine."""
     try:
         own_names = {server["name"] for server in session.need_control().info().get("servers", ())}
-    except (ChatError, ClientError):
+    except ChatError, ClientError:
         return False
     view = session.cluster
     remote_voters = [name for name in view.voters or () if name not in own_names and name not in view.unhealthy_voters]

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import Literal, TypeVar, get_args, get_type_hints
+from typing import Literal, get_args, get_type_hints
 
 import msgspec
 
@@ -101,7 +101,6 @@ NUMBER_MAX = 999_999_999
 
 Handler = Callable[..., Result]
 """Called with the session, and with the typed arguments as keyword arguments."""
-AnyHandler = TypeVar("AnyHandler", bound=Handler)
 
 QUOTES = '"“”„'
 """The quotes around a name with spaces, or around words to search for."""
@@ -199,7 +198,7 @@ BY_NAME: dict[str, PromptCommand] = {}
 """All commands, by each of their names."""
 
 
-def command(
+def command[AnyHandler: Handler](
     usage: str,
     help_text: str,
     example: str,

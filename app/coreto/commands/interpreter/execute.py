@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from coreto.client.chat import NO_REFERENCE
 from coreto.client.errors import ClientError, GivenUpError, ProtocolError, RefusedError, UnreachableError
@@ -48,8 +47,6 @@ SENDING_COMMANDS = ("", "publish", "me")
 """Commands whose own error says whether the message may have been stored, and is therefore kept."""
 NAME_ARGUMENTS = {"message": "user", "publish": "channel", "history": "place", "export": "place"}
 """For each command, the argument whose case doesn't matter. /delete is missing on purpose: it needs the exact name."""
-
-Outcome = TypeVar("Outcome")
 
 
 def execute(session: ChatSession, line: str) -> Result:
@@ -153,7 +150,9 @@ def _run(session: ChatSession, parsed: Parsed) -> Result:
     )
 
 
-def _explained(session: ChatSession, action: Callable[[], Outcome], name: str, arguments: dict[str, str]) -> Outcome:
+def _explained[Outcome](
+    session: ChatSession, action: Callable[[], Outcome], name: str, arguments: dict[str, str]
+) -> Outcome:
     """Run `action` for the command `name`, explain its errors, and remember the messages that it shows."""
     try:
         result = _with_outage_explained(session, action, name)
@@ -202,7 +201,7 @@ def _call(session: ChatSession, parsed: Parsed) -> Result:
     return parsed.command.handler(session, **resolve_arguments(session, parsed.command, parsed.arguments))
 
 
-def _with_outage_explained(session: ChatSession, action: Callable[[], Outcome], name: str) -> Outcome:
+def _with_outage_explained[Outcome](session: ChatSession, action: Callable[[], Outcome], name: str) -> Outcome:
     """Run `action`. If the cluster cannot serve it, say what that means for the command `name`."""
     try:
         return action()

@@ -30,7 +30,7 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
 from functools import partial
-from typing import Any, TypeVar, get_args
+from typing import Any, get_args
 
 from coreto.client.errors import new_cancel_token
 from coreto.commands.interpreter.parse import Lane, is_logout, is_urgent, lane_of, passes_faults
@@ -46,8 +46,6 @@ LOGOUT_GRACE_SECONDS = 1.0
 
 HANDED_OVER_MAX = 16
 """Maximum faults that wait for their confirmation at the same time."""
-
-Outcome = TypeVar("Outcome")
 
 
 class PendingLine:
@@ -100,7 +98,7 @@ class Lanes:
         """Guards the queues and their lines, and wakes the lines that wait for their turn."""
         self._is_closed = False
 
-    def submit(self, line: str, run: Callable[[], Outcome]) -> Future[Outcome]:
+    def submit[Outcome](self, line: str, run: Callable[[], Outcome]) -> Future[Outcome]:
         """Execute a line with `run`, after the lines that were submitted before it."""
         lane = lane_of(line)
         is_urgent_line = is_urgent(line)
@@ -173,7 +171,7 @@ class Lanes:
         for executor in self._executors.values():
             executor.shutdown()
 
-    def _log_out(self, run: Callable[[], Outcome]) -> Outcome:
+    def _log_out[Outcome](self, run: Callable[[], Outcome]) -> Outcome:
         """Run /logout once the earlier lines in `chat` have finished, or were cancelled because one is stuck."""
         position = self._current.line.position
 
@@ -230,7 +228,7 @@ class Lanes:
         times = [earlier.stuck_from if line.may_overtake(earlier) else math.inf for earlier in self._lines_before(line)]
         return max(times, default=-math.inf) - time.monotonic()
 
-    def _run_in_order(self, line: PendingLine, run: Callable[[], Outcome], *, is_reported: bool) -> Outcome:
+    def _run_in_order[Outcome](self, line: PendingLine, run: Callable[[], Outcome], *, is_reported: bool) -> Outcome:
         """In a thread of the line's queue: wait for the line's turn, and run it. Raise `CancelledError` if it is
         cancelled first.
 

@@ -36,6 +36,6 @@ def _is_typo(word: str, name: str) -> bool:
         return True
     if word[:1] != name[:1]:  # people rarely get the first letter wrong: `stop` doesn't mean `top`
         return word == name[1:]
-    if len(word) == len(name) >= TYPO_LETTERS_MIN and sum(map(str.__ne__, word, name)) == 1:
+    if len(word) == len(name) >= TYPO_LETTERS_MIN and sum(map(str.__ne__, word, name, strict=False)) == 1:
         return True
     return difflib.SequenceMatcher(None, name, word).ratio() >= COMMAND_SIMILARITY_MIN

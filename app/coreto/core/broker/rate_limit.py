@@ -17,7 +17,6 @@ import heapq
 import itertools
 import math
 from collections import OrderedDict
-from typing import Generic, TypeVar
 
 import msgspec
 
@@ -42,10 +41,6 @@ MACHINE_BURST = 200.0
 FLOOD_SECONDS = 2.0
 """For this many seconds after a refusal, a connection counts as flooding the broker."""
 
-Refusal = TypeVar("Refusal")
-"""Whatever the caller needs to send a refusal later. This module only stores it."""
-Key = TypeVar("Key", bytes, str)
-
 
 class _TokenBucket(msgspec.Struct):
     tokens: float
@@ -55,7 +50,7 @@ class _TokenBucket(msgspec.Struct):
     """When the latest delayed refusal will be sent."""
 
 
-class RateLimit(Generic[Refusal]):
+class RateLimit[Refusal]:
     """Keeps a token bucket for each client, and holds refusals until their delay has passed."""
 
     def __init__(self, rate: float) -> None:
@@ -111,7 +106,7 @@ class RateLimit(Generic[Refusal]):
         return send_at
 
 
-def _refill(
+def _refill[Key: (bytes, str)](
     buckets: OrderedDict[Key, _TokenBucket], key: Key, capacity: float, rate: float, now: float
 ) -> _TokenBucket:
     """Return the bucket of `key` with its current tokens. The least recently used bucket may be dropped."""

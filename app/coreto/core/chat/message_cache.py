@@ -11,7 +11,7 @@ import sys
 from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Iterator
 from itertools import takewhile
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -32,10 +32,9 @@ ITEM_BYTES = 400
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode_row = msgspec.msgpack.Decoder(dict[str, Any]).decode
-Item = TypeVar("Item")
 
 
-class LruCache(Generic[Item]):
+class LruCache[Item]:
     """Evicts the least recently used items to stay within a size limit."""
 
     def __init__(self, bytes_max: int) -> None:

@@ -9,13 +9,11 @@ from __future__ import annotations
 from collections import OrderedDict, deque
 from collections.abc import Hashable
 from operator import attrgetter
-from typing import Generic, TypeVar
 
-Item = TypeVar("Item")
 Path = tuple[Hashable, ...]
 
 
-class FairQueue(Generic[Item]):
+class FairQueue[Item]:
     """A tree with a FIFO queue at each leaf. All paths must have the same length."""
 
     def __init__(self, name: Hashable = None) -> None:

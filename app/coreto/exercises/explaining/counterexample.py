@@ -512,10 +512,9 @@ def _action_sentence(actions: list[Action], disk: dict[str, str]) -> str:
 
 
 def _receivers_text(sends: list[Send]) -> str:
-    """List the receivers whose message had a fault after the others, so that a remark can't seem to cover them all."""
-    plain = [str(send.receiver) for send in sends if not (send.never_arrives or send.is_duplicated)]
-    texts = [_receiver_text(send) for send in sends if send.never_arrives or send.is_duplicated]
-    return _("; to ").join([", ".join(plain), *texts] if plain else texts)
+    """If any message had a fault, repeat "to", so that a remark can't seem to cover all receivers."""
+    has_fault = any(send.never_arrives or send.is_duplicated for send in sends)
+    return (_("; to ") if has_fault else ", ").join(map(_receiver_text, sends))
 
 
 def _receiver_text(send: Send) -> str:
@@ -525,7 +524,7 @@ def _receiver_text(send: Send) -> str:
         return _("{node} (lost in the sender's crash)", node=send.receiver)
     if send.never_arrives:
         return _("{node} (dropped in transit by a partition)", node=send.receiver)
-    return _("{node} (duplicated)", node=send.receiver)
+    return _("{node} (duplicated)", node=send.receiver) if send.is_duplicated else str(send.receiver)
 
 
 def _stored_text(name: str, old: str | None, new: str) -> str:

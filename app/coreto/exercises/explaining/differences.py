@@ -98,7 +98,7 @@ def _list_edits(name: str, old: list[str], new: list[str]) -> list[str]:
 
 
 def _common_length(one: list[str], other: list[str]) -> int:
-    return sum(takewhile(bool, map(str.__eq__, one, other)))
+    return sum(takewhile(bool, map(str.__eq__, one, other, strict=False)))
 
 
 def _is_truncated(collection: _Collection) -> bool:

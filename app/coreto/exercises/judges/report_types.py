@@ -30,7 +30,7 @@ def has_type(value: object, expected: object) -> bool:
         return all(has_type(item, parts[0]) for item in value)
     if origin is tuple and isinstance(value, list):  # a reported tuple arrives as a list
         kinds = parts[:1] * len(value) if parts[1:] == (...,) else parts
-        return len(value) == len(kinds) and all(map(has_type, value, kinds))
+        return len(value) == len(kinds) and all(map(has_type, value, kinds, strict=False))
     if origin is dict and isinstance(value, dict):
         return all(has_type(key, parts[0]) and has_type(item, parts[1]) for key, item in value.items())
     return origin in _UNIONS and any(has_type(value, part) for part in parts)

@@ -40,7 +40,7 @@ CACHED_MAX = 4096
 CACHED_BYTES_MAX = 4096
 """Longer lines rarely repeat, and would fill the memory."""
 _SEED_MASK = 0x7FFFFFFF
-_MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, enum members are slow to look up
+
 _MALFORMED = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 _SEND, _SET_TIMER, _CANCEL_TIMER, _STORE, _REPORT, _INVALID = range(6)
 _encode = msgspec.json.Encoder().encode
@@ -121,10 +121,10 @@ class PipeDriver(Driver):
         if process is None:
             process = self._process = self._process_for_start(self._id)
             line = start + self._start_event()
-        elif step.kind is _MESSAGE:
+        elif step.kind is StepKind.MESSAGE:
             assert step.cause is not None
             line = b'%b"message","sender":%d,"message":%b}\n' % (start, step.cause.node, _as_json(step.subject.packed))
-        elif step.kind is _TIMER:
+        elif step.kind is StepKind.TIMER:
             line = b'%b"timer","name":%b}\n' % (start, step.subject.encode())  # a label is a JSON string
         else:
             line = b'%b"request","request":%b}\n' % (start, _as_json(msgpack.packb(step.subject)))

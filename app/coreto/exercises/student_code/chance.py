@@ -71,7 +71,6 @@ def private_uuid(generator: LazyRandom) -> ModuleType:
 
     module = ModuleType("uuid")
     vars(module).update(vars(uuid), getnode=lambda: 0)
-    for version in (1, 4, 6, 7, 8):  # 3 and 5 are hashes, and 6 to 8 need Python 3.14
-        if hasattr(uuid, f"uuid{version}"):
-            setattr(module, f"uuid{version}", partial(new_uuid, version))
+    for version in (1, 4, 6, 7, 8):  # 3 and 5 are hashes
+        setattr(module, f"uuid{version}", partial(new_uuid, version))
     return module

@@ -6,8 +6,9 @@ import io
 import math
 import pickle
 import sys
+from collections.abc import Callable
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 import msgpack
 
@@ -15,16 +16,24 @@ from coreto.exercises.node import Node
 from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.student_code.driver import Computer, Driver, unpack
 from coreto.exercises.student_code.line_tracing import tracing_lines
+from coreto.exercises.student_code.monitor import Monitor
 from coreto.exercises.student_code.packing_advice import packing_advice
 from coreto.exercises.trace import Failure, Poll, Report, Send, SetTimer, Step, StepKind, Store
 from coreto.exercises.variables import describe, variables_of
 from coreto.texts import _
 
-if TYPE_CHECKING:
-    from coreto.exercises.student_code.solution import Solution
-
-_MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, enum members are slow to look up
 _PACKER = msgpack.Packer()
+
+
+class LoadedCode(Protocol):
+    """What a driver needs of a `Solution`."""
+
+    monitor: Monitor
+    node_class: type[Node]
+    seeders: list[Callable[[int], None]]
+    has_setup: bool
+
+    def failure_of(self, error: BaseException) -> Failure: ...
 
 
 class NodeDriver(Driver):
@@ -32,7 +41,7 @@ class NodeDriver(Driver):
 
     def __init__(
         self,
-        solution: Solution,
+        solution: LoadedCode,
         computer: Computer,
         schedule: Schedule,
         node_id: int,
@@ -102,10 +111,10 @@ class NodeDriver(Driver):
         """
         if self._node is None:
             self._start()
-        elif step.kind is _MESSAGE:
+        elif step.kind is StepKind.MESSAGE:
             assert step.cause is not None
             self._node.on_message(step.cause.node, unpack(step.subject.packed))
-        elif step.kind is _TIMER:
+        elif step.kind is StepKind.TIMER:
             self._node.on_timer(self._timer_names[step.subject])
         elif type(step.subject) is Poll:  # polls have no nested values, and are too frequent to deep-copy
             self._node.on_request(step.subject.copy())
@@ -171,7 +180,7 @@ class NodeDriver(Driver):
             if len(packed) > self._bytes_max:
                 self._check_size(len(packed))
             return _checked(packed)
-        except (TypeError, ValueError, OverflowError):
+        except TypeError, ValueError, OverflowError:
             sentence = _(
                 "A node can send, store and report only None, booleans, numbers, strings, bytes, and lists and dicts "
                 "of these."

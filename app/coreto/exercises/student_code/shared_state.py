@@ -231,7 +231,7 @@ def _is_internal(name: str) -> bool:
 def _are_same(values: list[object], others: list[object]) -> bool:
     if len(values) != len(others):
         return False
-    return all(map(operator.is_, values, others)) or all(map(_is_same, values, others))
+    return all(map(operator.is_, values, others, strict=False)) or all(map(_is_same, values, others, strict=False))
 
 
 def _is_same(value: object, other: object) -> bool:

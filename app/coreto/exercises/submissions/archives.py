@@ -107,7 +107,7 @@ def _entries_of(archive: Path) -> Iterator[Iterator[_Entry]]:
     try:
         with closing(_zip_entries(archive) if zipfile.is_zipfile(archive) else _tar_entries(archive)) as entries:
             yield entries
-    except (zipfile.BadZipFile, tarfile.TarError, zlib.error, lzma.LZMAError, EOFError):
+    except zipfile.BadZipFile, tarfile.TarError, zlib.error, lzma.LZMAError, EOFError:
         raise ArchiveError(_("{file} is damaged, or is not an archive.", file=name)) from None
     except (OSError, ValueError, NotImplementedError) as error:
         reason = getattr(error, "strerror", None) or error

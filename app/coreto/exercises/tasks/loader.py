@@ -145,7 +145,7 @@ def _check_functions(file: ExerciseFile, module: ModuleType) -> None:
     for name, count in _PARAMETER_COUNTS.items():
         try:
             inspect.signature(getattr(module, name)).bind(*range(count))
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             file.reject_form(name)
 
 

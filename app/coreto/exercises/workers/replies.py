@@ -9,7 +9,6 @@ from __future__ import annotations
 import base64
 import io
 import pickle
-from enum import EnumType
 from pathlib import Path
 from typing import IO, NamedTuple
 
@@ -55,19 +54,11 @@ _PLAIN_CLASSES = {
 
 class _ReplyUnpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> object:
-        if (module, name) == ("builtins", "getattr"):  # early releases of Python 3.11 pickle an enum member with it
-            return _enum_member
         is_allowed = (module, name) in _PLAIN_CLASSES or (module.startswith(_PURE_MODULES) and "." not in name)
         # A module's attributes include whatever it has imported, so the object must also be defined there.
         if is_allowed and getattr(definition := super().find_class(module, name), "__module__", None) == module:
             return definition
         raise pickle.UnpicklingError(f"a reply may not contain {module}.{name}")
-
-
-def _enum_member(enum: object, name: str) -> object:
-    if not isinstance(enum, EnumType):
-        raise pickle.UnpicklingError(f"a reply may not read the attribute {name}")
-    return enum[name]
 
 
 def write_reply(replies: IO[bytes], reply: object) -> None:

@@ -264,7 +264,7 @@ class DataFolder:
                 with inspected(folder) as store:
                     if store.has_run():
                         return True
-        except (StoreError, DamageError):
+        except StoreError, DamageError:
             return True
         return False
 

@@ -94,7 +94,7 @@ class FolderLock:
             return self._lease.rival
         try:
             machine = printable(read_own_file(self._machine_file, MACHINE_BYTES_MAX).strip())
-        except (OSError, UnreadableError):
+        except OSError, UnreadableError:
             return ""
         return machine if machine != socket.gethostname() and self.is_held() else ""
 

@@ -49,7 +49,7 @@ def read_key(folder: Path, name: str = KEY_FILE) -> ClusterKey | None:
         return read_code(code)
     except FileNotFoundError:
         return None
-    except (OSError, UnreadableError, KeyCodeError):
+    except OSError, UnreadableError, KeyCodeError:
         raise KeyFileError(
             _("The cluster key in {file} cannot be read: restore the original file.", file=file)
         ) from None

@@ -46,7 +46,7 @@ def read_lab_state(folder: Path, cluster: str) -> LabState | None:
     except OSError as error:
         message = _("{file} cannot be read ({error}): fix the cause and try again.", file=file, error=error.strerror)
         raise ExplainedError(message) from None
-    except (UnreadableError, msgspec.DecodeError):
+    except UnreadableError, msgspec.DecodeError:
         state = None
     if state is None or state.format > FORMAT:
         raise ExplainedError(

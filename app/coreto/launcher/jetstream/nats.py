@@ -230,7 +230,7 @@ class LogStream:
         has_own = (self._folder / NAMES[0]).exists()
         try:
             urls = read_addresses(read_file(self.file, ADDRESSES_BYTES_MAX))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             if required and not has_own:
                 message = _("{file} does not say where the log is: add --log with the addresses.", file=self.file)
                 raise NatsError(message) from None

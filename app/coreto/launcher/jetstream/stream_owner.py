@@ -108,7 +108,7 @@ class StreamOwnership:
                 return False
         except PermissionError:
             return None
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         return self._family in _words_in(file)
 

@@ -77,7 +77,7 @@ def _exchange(
             teacher=teacher,
             routing_id=connection_name,
         )
-    except (AddressError, ValueError):
+    except AddressError, ValueError:
         return b""
     with socket:
         send(socket, [message])

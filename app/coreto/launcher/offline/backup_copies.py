@@ -112,7 +112,7 @@ def verify_copy(file: Path, scratch: Path, checksum: str = "") -> UsableCopy | N
         is_unchanged = not checksum or checksum == file_checksum(file)
         # A table may have been damaged before the backup was made.
         return UsableCopy(summary, is_unchanged and has_intact_tables(scratch))
-    except (DamagedFileError, OSError, UnicodeDecodeError):  # SQLite's error message may quote a damaged name
+    except DamagedFileError, OSError, UnicodeDecodeError:  # SQLite's error message may quote a damaged name
         return None
     finally:
         delete_database(scratch / FILE_NAME)

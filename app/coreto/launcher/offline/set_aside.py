@@ -129,7 +129,7 @@ def _read_server_file(folder: Path) -> _ServerFile:
         return _ServerFile(folder, is_blank=True)
     try:
         return _read_intact_file(folder)
-    except (DamagedFileError, DamageError, DiskError):
+    except DamagedFileError, DamageError, DiskError:
         return _ServerFile(folder)
     except StoreError:
         return _ServerFile(folder, is_in_use=True)

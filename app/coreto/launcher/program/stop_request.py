@@ -12,14 +12,12 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from coreto.net import cancellation
 
 if TYPE_CHECKING:
     from concurrent.futures import Future
-
-Result = TypeVar("Result")
 
 
 class StopRequested(KeyboardInterrupt):
@@ -72,7 +70,7 @@ def wait_for(future: Future[Any], seconds: float = math.inf) -> None:
     done.wait(seconds)
 
 
-def unless_stopped(name: str, work: Callable[[], Result], seconds: float = math.inf) -> Result:
+def unless_stopped[Result](name: str, work: Callable[[], Result], seconds: float = math.inf) -> Result:
     """Run a blocking call and return its result. Raise `StopRequested` on a shutdown request, or `TimeoutError` after
     `seconds`.
 

@@ -64,7 +64,7 @@ def read_archive(stream: IO[bytes], folder: str) -> Files:
                 files.is_whole = files.is_whole and len(data) == member.size and size <= BYTES_MAX
                 while size > BYTES_MAX:
                     size -= _cut_largest(files.contents)
-    except (tarfile.TarError, TimeoutError):
+    except tarfile.TarError, TimeoutError:
         # For a path that does not exist, the stream is empty. Then nothing is missing.
         files.is_whole = not has_begun
     return files

@@ -29,7 +29,7 @@ UNKNOWN = "unknown"
 """In place of a cause: the capture does not show whether the socket accepted the message."""
 
 
-def matches(subscription: AnyStr, first_frame: AnyStr) -> bool:
+def matches[AnyStr: (bytes, str)](subscription: AnyStr, first_frame: AnyStr) -> bool:
     """Whether a subscription brings a publication."""
     return first_frame.startswith(subscription)
 

@@ -71,7 +71,7 @@ def is_capture(path: Path) -> bool:
             # A file that begins with a brace is a journal, whatever its name.
             if begins_capture(first_bytes) or first_bytes.startswith(b"{"):
                 return begins_capture(first_bytes)
-    except (OSError, EOFError, zlib.error):
+    except OSError, EOFError, zlib.error:
         pass
     return path.suffix.lower() in _SUFFIXES
 
@@ -237,7 +237,7 @@ def _pieces(file: BufferedIOBase) -> Iterator[bytes]:
     try:
         yield file.read(4) + file.read1(PIECE_BYTES)
         yield from iter(lambda: file.read1(PIECE_BYTES), b"")
-    except (EOFError, zlib.error, gzip.BadGzipFile):
+    except EOFError, zlib.error, gzip.BadGzipFile:
         yield b"\0"  # so that the capture counts as cut off, even if it ends between two packets
 
 

@@ -11,7 +11,7 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from zlib import crc32
 
 import msgspec
@@ -27,8 +27,6 @@ from coreto.roles.jetstream.rotation import ServerRotation
 from coreto.roles.jetstream.sizes import Fetcher, body_bytes_max, split_message
 from coreto.texts import ExplainedError, Sentence
 from coreto.wire.log import Batch
-
-Result = TypeVar("Result")
 
 
 class NoStreamError(ExplainedError):
@@ -173,7 +171,7 @@ class Stream:
 
         await self._with_retries(store)
 
-    def _run(self, work: Callable[[], Awaitable[Result]]) -> Result:
+    def _run[Result](self, work: Callable[[], Awaitable[Result]]) -> Result:
         """Run `work` in a new event loop, and close its connection afterwards."""
 
         async def run() -> Result:
@@ -186,7 +184,7 @@ class Stream:
 
         return asyncio.run(run())
 
-    async def _with_retries(self, attempt: Callable[[JetStreamContext], Awaitable[Result]]) -> Result:
+    async def _with_retries[Result](self, attempt: Callable[[JetStreamContext], Awaitable[Result]]) -> Result:
         """Call `attempt` and return its result. If it fails, repeat it until one problem has lasted too long."""
         first_seen_at: dict[str, float] = {}
         while True:

@@ -296,7 +296,7 @@ class Game:
             raise PlayError(Line(N_("The script ends here.")))
         try:
             (item,) = parse(text)
-        except (ScriptError, ValueError):
+        except ScriptError, ValueError:
             item = Item([text])
         if item.command is None or item.command.words[0] not in COMMANDS:
             raise PlayError(Line(N_("there is no command `{name}`"), (("name", text.partition(" ")[0]),)))

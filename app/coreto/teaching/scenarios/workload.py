@@ -136,7 +136,7 @@ class Reader(_ClientThread):
         try:
             reply = self._client.ask("history", channel=channel, after=after, limit=PAGE_ROWS)
             rows = tuple(read_history_row(channel, row, direct=False) for row in reply["messages"])
-        except (ClientError, UndecodableError, ProtocolError):
+        except ClientError, UndecodableError, ProtocolError:
             return  # without an answer there is nothing to check
         self.pages.append(HistoryPage(self.name, channel, after, int(reply.get("index", 0)), rows))
         # Advance only past a full page. The last page is read again, as it grows.

@@ -163,7 +163,7 @@ def table_of(result: Result) -> dict[str, Any]:
     """Return a table, named values or a diagram as texts for the screen; empty for any other result."""
     match result:
         case Rows():
-            rows = [list(map(cell, row, result.columns)) for row in result.rows]
+            rows = [list(map(cell, row, result.columns, strict=False)) for row in result.rows]
             heading = [column.label for column in result.columns]
             return {"title": result.title, "heading": heading, "rows": rows, "footer": result.footer}
         case Facts():

@@ -14,7 +14,6 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import lru_cache, partial
 from hashlib import blake2b
-from typing import TypeVar
 
 from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError
@@ -36,7 +35,6 @@ PATH_CACHE_SECONDS = 2.0
 PATH_CACHE_SIZE = 64
 CLASS_COMMAND_BYTES_MAX = 3_000_000
 """Maximum size of a request that carries the 200 latest messages on the teacher's screen, however long."""
-RequestType = TypeVar("RequestType", bound=ChatRequest)
 
 
 class CommandRequest(ChatRequest):
@@ -122,7 +120,7 @@ class ChatRoutes(ServerPart):
         self._tabs.close_idle(0.0)
         self._journal_thread.shutdown(wait=False, cancel_futures=True)
 
-    def _route(
+    def _route[RequestType: ChatRequest](
         self,
         name: str,
         lane: Lane,
@@ -188,7 +186,7 @@ class ChatRoutes(ServerPart):
             self._notify_tabs({"names": True})
         return answer
 
-    def _then_poll(
+    def _then_poll[RequestType: ChatRequest](
         self, run: Callable[[TabSession, RequestType], JsonObject]
     ) -> Callable[[TabSession, RequestType], JsonObject]:
         def run_and_poll(tab: TabSession, request: RequestType) -> JsonObject:

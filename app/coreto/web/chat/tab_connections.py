@@ -11,7 +11,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import msgspec
 
@@ -37,7 +37,6 @@ NOTIFICATIONS_MAX = 100
 
 Lane = Literal["write", "read"]
 """Writes keep their order, and may wait for a majority. Reads do not wait for them."""
-Result = TypeVar("Result")
 
 
 def message_data(message: Publication, reader: str) -> dict[str, Any]:
@@ -87,7 +86,7 @@ class TabSession:
         self._attempts: dict[Lane, dict[bytes, Future[dict[str, Any]]]] = {"write": {}, "read": {}}
         """The latest requests of each queue, by a key that all retries of a request share."""
 
-    def submit(self, lane: Lane, work: Callable[[], Result]) -> Future[Result]:
+    def submit[Result](self, lane: Lane, work: Callable[[], Result]) -> Future[Result]:
         """Do some work after the earlier work of this queue. Raise `RefusedError` if the queue is full."""
         pending = self._pending[lane] = [future for future in self._pending[lane] if not future.done()]
         if len(pending) >= PENDING_MAX:

@@ -4,7 +4,7 @@ HTTP."""
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import Any, Literal, NamedTuple
 
 import msgspec
 
@@ -13,7 +13,6 @@ from coreto.wire.codec import MALFORMED
 
 TAB_CHARACTERS = range(16, 65)
 """Allowed lengths of the random name that a tab chooses for itself."""
-Body = TypeVar("Body")
 Language = Literal["pt", "en"]
 
 
@@ -63,7 +62,7 @@ class RouteCall(msgspec.Struct, frozen=True):
         """The computer for which requests are sent to the cluster; empty for the teacher's browser."""
         return "" if self.access_level == "teach" else self.remote
 
-    def body(self, body_type: type[Body]) -> Body:
+    def body[Body](self, body_type: type[Body]) -> Body:
         """Return the JSON body as a value of this type. A malformed body is refused."""
         try:
             return msgspec.json.decode(self.raw, type=body_type)

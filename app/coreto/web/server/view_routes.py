@@ -81,7 +81,7 @@ class ViewRoutes(ServerPart):
             raise StatusError(404)
         try:
             since, until = float(call.names["since"]), float(call.names["until"])
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             raise StatusError(400) from None
         if not (math.isfinite(since) and math.isfinite(until)):
             raise StatusError(400)

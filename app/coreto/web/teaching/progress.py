@@ -109,7 +109,7 @@ class ProgressFile:
             if version == 1 and progress.lesson:  # it has one `card`, of the lesson that was shown last
                 progress.positions[progress.lesson] = msgspec.json.decode(content, type=Position)
             return msgspec.structs.replace(progress, format=FORMAT)
-        except (OSError, ValueError, RecursionError, msgspec.DecodeError):
+        except OSError, ValueError, RecursionError, msgspec.DecodeError:
             return Progress(FORMAT)
 
 

@@ -249,6 +249,6 @@ def _run_ip(*commands: str) -> bool:
             timeout=IP_SECONDS,
             check=False,
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False
     return result.returncode == 0

@@ -277,7 +277,7 @@ class PortForwarder:
                 incoming, (source, _port) = self._listener.accept()
                 try:
                     outgoing = socket.create_connection((LOOPBACK, self._target(source)))
-                except (OSError, OverflowError):  # a server may report any number as its port
+                except OSError, OverflowError:  # a server may report any number as its port
                     incoming.close()
                     continue
                 for reader, writer in ((incoming, outgoing), (outgoing, incoming)):

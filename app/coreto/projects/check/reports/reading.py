@@ -101,7 +101,7 @@ def reading_lines(report: SystemReport) -> Iterator[str]:
     cells = [(name_of(row), meaning_text(row, row.meaning), _(BASES[row.basis])) for row in rows]
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
     for row, row_cells in zip(rows, cells, strict=True):
-        yield "  ".join(["", *map(str.ljust, row_cells, widths), route_of(row)]).rstrip()
+        yield "  ".join(["", *map(str.ljust, row_cells, widths, strict=False), route_of(row)]).rstrip()
         if row.example and row.basis != "shown":
             yield f"      {printable(example_of(row), EXAMPLE_MAX)}"
     if lines := [offered_line(row) for row in rows if row.basis in ("guessed", "unknown")]:

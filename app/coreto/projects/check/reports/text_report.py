@@ -344,7 +344,7 @@ def _value_length(raw: bytes) -> int:
     reader.feed(raw)
     try:
         reader.skip()
-    except (ValueError, msgpack.UnpackException):
+    except ValueError, msgpack.UnpackException:
         return len(raw)
     return int(reader.tell())
 

@@ -8,16 +8,12 @@ edition has one of them. A rule with no requirements is *advice*: breaking it is
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Literal
 
 import msgspec
 
 from coreto.projects.check.editions import Edition
 from coreto.texts import N_, _
-
-J_co = TypeVar("J_co", covariant=True)
-"""The type of a rule's function, which differs between programs and systems."""
-M = TypeVar("M")
 
 Result = Literal["ok", "wrong", "fragile", "differs", "not reached", "no verdict"]
 
@@ -43,7 +39,7 @@ DECIDED = frozenset(PASSED)
 """The results that count as passed or as failed."""
 
 
-class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
+class Rule[J_co](msgspec.Struct, frozen=True, kw_only=True):
     """One rule and its explanation. The explanation is translated when it is shown."""
 
     number: str
@@ -96,7 +92,7 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     `server`, the finding must not name a client, broker or reference either."""
 
 
-class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
+class Verdict[M](msgspec.Struct, frozen=True, kw_only=True):
     """The result of one rule, in the reader's language. `M` is the type of its messages."""
 
     rule: str
@@ -130,7 +126,7 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
     """The teacher's comment."""
 
 
-def applicable_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:
+def applicable_rules[J_co](rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:
     """Return the rules that apply to an edition. `rules` must be in dependency order.
 
     A rule applies if it tests one of the edition's requirements. An advisory rule applies if the edition has its

@@ -256,7 +256,7 @@ def read_record(path: Path) -> Record:
         with path.open("rb") as file:
             packed = zlib.decompressobj().decompress(file.read(RECORD_BYTES_MAX), RECORD_BYTES_MAX)
         record = msgspec.msgpack.decode(packed, type=Record)
-    except (OSError, zlib.error, msgspec.DecodeError):
+    except OSError, zlib.error, msgspec.DecodeError:
         record = None
     if record is None or not 1 <= record.version <= VERSION:
         raise ExplainedError(_("{file} is not a `coreto check system` record that this version can read.", file=path))

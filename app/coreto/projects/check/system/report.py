@@ -234,7 +234,7 @@ def _evidence_message(message: Message, facts: Facts) -> EvidenceMessage:
         content = (
             "" if wire.format == "bytes" else json.dumps(wire.displayed_value, ensure_ascii=False, default=_as_text)
         )
-    except (TypeError, ValueError, RecursionError):
+    except TypeError, ValueError, RecursionError:
         content = repr(wire.value)
     octets = message.body[:BYTES_SHOWN].hex(" ") + (" …" if len(message.body) > BYTES_SHOWN else "")
     time = round(message.time - facts.start_time, 1)

@@ -16,7 +16,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable
 from functools import cached_property
-from typing import NamedTuple, Self, TypeVar
+from typing import NamedTuple, Self
 
 from coreto.projects.check.editions import Edition
 from coreto.projects.check.system.record import Recording, SystemAction, TapInput
@@ -36,8 +36,6 @@ RESTART_SECONDS = 15.0
 REPLY_MARGIN_SECONDS = 2.0
 """The last moments of a full recording are not judged, because their requests' effects are missing."""
 _REPLICA_NUMBER = re.compile(r"[-_]?\d+$")
-
-_Timed = TypeVar("_Timed", Message, TapInput, SystemAction)
 
 
 class Endpoint(NamedTuple):
@@ -141,7 +139,7 @@ class Timeline:
             self._earlier_facts[until] = type(self)(self._recording, self.edition, self.ignored_rows, until)
         return self._earlier_facts[until]
 
-    def _until_end(self, items: list[_Timed]) -> list[_Timed]:
+    def _until_end[Timed: (Message, TapInput, SystemAction)](self, items: list[Timed]) -> list[Timed]:
         return list(items) if self.end == NEVER else [item for item in items if item.time <= self.end]
 
     def purpose(self, message: Message) -> Purpose:

@@ -44,7 +44,7 @@ def read_lookup(data: bytes) -> Lookup | None:
             offset += 10 + length
             if _ADDRESS_BYTES.get(record_type) == length and offset <= len(data):
                 addresses.append(data[offset - length : offset])
-    except (StructError, IndexError):
+    except StructError, IndexError:
         return None
     name = b".".join(labels).decode("ascii", "replace")
     if flags & _IS_ANSWER:

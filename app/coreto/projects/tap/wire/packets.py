@@ -161,7 +161,7 @@ class PacketReader:
                 if packet is not None:
                     self._deliver(*packet)
                 position += length
-        except (_DamagedError, StructError, KeyError, IndexError):
+        except _DamagedError, StructError, KeyError, IndexError:
             self.error = "damaged"
         return position
 

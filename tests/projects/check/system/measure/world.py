@@ -231,7 +231,7 @@ class World:
         """Return a program's reply. A request that it cannot read ends it, as an exception would."""
         try:
             return handler(message or self.codec_of(host).unpack(frames))
-        except (ValueError, LookupError, TypeError, StopIteration, RuntimeError):
+        except ValueError, LookupError, TypeError, StopIteration, RuntimeError:
             if message is not None:
                 raise
             self.print(host, "Traceback (most recent call last):")
