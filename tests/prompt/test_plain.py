@@ -134,3 +134,30 @@ def test_typed_logout_does_not_wait_behind_unsent_lines(session, chat):
     LineMode(session, results, io.StringIO()).run(io.StringIO("one\ntwo\n/logout\n"), is_typed=True)
     assert "Lines cancelled while waiting for the servers: 2." in results.getvalue()
     assert (session.user, chat.rooms["geral"]) == ("", [])
+
+
+class TypedLines(io.StringIO):
+    """Like a terminal, it can still be read after a Ctrl-D, which is an empty string here."""
+
+    def __init__(self, *lines):
+        super().__init__()
+        self.lines = list(lines)
+
+    def readline(self, _size=-1):
+        return self.lines.pop(0) if self.lines else ""
+
+
+@pytest.mark.parametrize(
+    ("answers", "question_count"),
+    [(["yes\n"], 1), ([""], 1), (["no\n", "", "yes\n"], 2)],
+    ids=["yes", "Ctrl-D", "no"],
+)
+def test_ctrl_d_with_unsaved_votes_waits_for_the_answer(session, control, monkeypatch, answers, question_count):
+    monkeypatch.setattr(control, "info", lambda: {"unsaved_votes": ["failover"]})
+    session.mode = Mode.LINE_MODE
+    session.is_host = True
+    keyboard = TypedLines("", *answers, "not read\n")
+    results = io.StringIO()
+    LineMode(session, results, io.StringIO()).run(keyboard, is_typed=True)
+    assert results.getvalue().count("votes in failover") == question_count
+    assert keyboard.lines == ["not read\n"]

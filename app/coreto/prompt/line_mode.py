@@ -110,22 +110,14 @@ class LineMode:
                 background.repeat("prompt-places", SYNC_SECONDS, session.sync_read_positions)
             else:
                 background.repeat("prompt-news", PIPED_SECONDS, self._show_between_lines)
-            lines = self._read_lines(prepare_input(source))
-            if not session.is_at_terminal:
-                lines = lines_to_execute(lines, is_typed=is_typed, takes_text=lambda: session.is_chatting)
-            for line in filter(bare, lines):
-                if session.is_at_terminal:
-                    self._submit_typed(line)
-                else:
-                    self.submit(line)
-                self._wait_for_next_line()
-                if self.leave_result is not None:
-                    break
-                session.asks_name = is_typed  # in a script only the first line can be a name
-            if is_typed and self.leave_result is None:
+            self._execute_input(source, is_typed=is_typed)
+            while is_typed and self.leave_result is None:  # Ctrl-D works like /quit
                 self.submit("/quit")
-            while self._running:
-                self._finish_oldest()
+                self._finish_all()
+                if session.question is None or session.question.command != "quit":
+                    break
+                self._execute_input(source, is_typed=is_typed)  # a terminal can still be read, for the answer
+            self._finish_all()
             self._show_received()
             session.stop_syncing()
             if self._output_error is not None:
@@ -137,6 +129,22 @@ class LineMode:
             self._queues.close()
             background.close(None)
         return self.status
+
+    def _execute_input(self, source: TextIO, *, is_typed: bool) -> None:
+        """Submit lines until the end of the stream or /quit."""
+        session = self._session
+        lines = self._read_lines(prepare_input(source))
+        if not session.is_at_terminal:
+            lines = lines_to_execute(lines, is_typed=is_typed, takes_text=lambda: session.is_chatting)
+        for line in filter(bare, lines):
+            if session.is_at_terminal:
+                self._submit_typed(line)
+            else:
+                self.submit(line)
+            self._wait_for_next_line()
+            if self.leave_result is not None:
+                break
+            session.asks_name = is_typed  # in a script only the first line can be a name
 
     def _read_lines(self, source: TextIO) -> Iterator[str]:
         """Yield the lines of `source`, and record meanwhile whether the prompt waits for input."""
@@ -156,8 +164,7 @@ class LineMode:
 
     def _refuse_long_line(self) -> None:
         """The line may never end, as with a binary file, so nothing after it is read."""
-        while self._running:
-            self._finish_oldest()
+        self._finish_all()
         error = ChatError(
             _(
                 "A line has more than {limit} characters, so the input is not read any further.",
@@ -198,6 +205,10 @@ class LineMode:
         stop_request.check()
         self._queues.wait_for_pending()
         while self._running and (self._running[0].done() or len(self._running) > LINES_MAX):
+            self._finish_oldest()
+
+    def _finish_all(self) -> None:
+        while self._running:
             self._finish_oldest()
 
     def _finish_oldest(self) -> None:
