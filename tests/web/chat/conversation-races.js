@@ -23,6 +23,17 @@ const CASES = {
     return { texts: talk.stretch.messages.map(({ text }) => text), hasOlder: talk.stretch.hasOlder };
   },
 
+  /** A line fails while the servers have no majority. Return the notice before and after they recover. */
+  async recovery({ line, route, code }) {
+    const { talk, server, type } = await openTab();
+    talk.hear({ lobby: { ...talk.lobby, condition: "no_majority" } });
+    server.answers[route] = { error: "It failed.", code };
+    await type(line);
+    const before = talk.notice;
+    talk.hear({ lobby: { ...talk.lobby, condition: "healthy" } });
+    return [before, talk.notice];
+  },
+
   async tap(isTapped) {
     const { talk, server, type } = await openTab();
     const release = server.hold("read");

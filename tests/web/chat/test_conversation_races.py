@@ -26,3 +26,13 @@ def test_history_after_a_gap_replaces_what_was_shown(missed, texts, has_older):
 def test_queued_text_goes_back_to_the_editor_if_another_conversation_is_tapped():
     assert tab("tap", False) == {"stored": ["@bia: secret"], "place": "@bia", "draft": ""}
     assert tab("tap", True) == {"stored": [], "place": "lab", "draft": "secret"}
+
+
+@pytest.mark.parametrize(("code", "stays"), [("no_quorum", False), ("unknown", True)])
+@pytest.mark.parametrize(
+    ("line", "route"), [("/topic x", "channel"), ("/join other", "find"), ("/join @Rui Lima", "readings")]
+)
+def test_notice_goes_when_the_servers_recover_only_if_it_is_about_the_outage(line, route, code, stays):
+    before, after = tab("recovery", {"line": line, "route": route, "code": code})
+    assert before
+    assert after == (before if stays else "")

@@ -2,7 +2,7 @@
 
 import { countLabels } from "../base/counts.js";
 import { language } from "../texts/catalogue.js";
-import { chatTexts, sentenceOf } from "../texts/chat.js";
+import { chatTexts } from "../texts/chat.js";
 import { changeChannel, find, join, leave, markRead, toggleIgnored } from "./actions.js";
 import { keepCode } from "./codes.js";
 import { askToUnprotect, switchUser } from "./logout.js";
@@ -123,12 +123,11 @@ export async function runLine(talk, place, line, waits = false, touches = talk.i
   if (parsed.error || spaced.error) {
     // A parser's error after `/msg Bia Souza` means that it has no text.
     const wasChoice = parsed.error ? parsed.tries_to_open : CHOOSING.includes(command) || !spaced.code;
-    const notice = sentenceOf(parsed.error ? parsed : spaced);
     const startsDoubt = parsed.error && (parsed.is_unknown_command ?? true); // without an answer, nobody knows what the line was
     if (startsDoubt && !isOverridden()) talk.change({ doubt: {} });
     holdNextText();
-    if (wasChoice && !isOverridden()) talk.close(notice);
-    else talk.report(parsed.error ? parsed : spaced);
+    if (wasChoice && !isOverridden()) talk.close();
+    talk.report(parsed.error ? parsed : spaced);
     return false;
   }
   const given = await withExistingName(talk, command, parsed.arguments, holdNextText);

@@ -1,7 +1,6 @@
 // Requests for protected names: a device without the code asks and shows four digits, and the teacher answers.
 
 import { html, useEffect, useState } from "../base/view.js";
-import { sentenceOf } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
 import { codeOf, keepCode, unconfirmed } from "./codes.js";
 import { Name } from "./messages.js";
@@ -50,10 +49,7 @@ export function AskTeacher({ talk, user }) {
 }
 
 /** @param {Talk} talk @param {{ action: string, whom?: string, amount?: number }} decision */
-async function decide(talk, decision) {
-  const answer = await talk.ask("moderate", decision);
-  talk.change({ notice: answer.error ? sentenceOf(answer) : "" });
-}
+const decide = (talk, decision) => talk.attempt("moderate", decision);
 
 /** The teacher's list. @param {{ talk: Talk }} props */
 export function NameRequests({ talk }) {
