@@ -2,6 +2,7 @@
 
 import gc
 import math
+from itertools import batched
 
 import msgspec
 import pytest
@@ -18,7 +19,9 @@ from coreto.journal.events_on_disk import (
 )
 from coreto.journal.file import JournalError, open_journal, read_journal
 from coreto.views.picture import causal_order
-from coreto.views.picture.exports import with_vector_clocks
+from coreto.views.picture.categories import ALL_KINDS
+from coreto.views.picture.event_selection import DiagramFilter, exported_steps, exported_steps_of_stream
+from coreto.views.picture.exports import shiviz_log, with_vector_clocks
 from tests.journal.examples import JOURNAL, PICTURES, as_if_large
 
 
@@ -72,6 +75,24 @@ def test_export_of_a_disk_backed_journal_links_a_receipt_to_a_message_of_long_ag
     )
     *_others, last = with_vector_clocks(causal_order.causal_order(open_journal(path)[1]))
     assert last == (late, {"a": 5, "b": 1})
+
+
+def test_export_in_one_pass_links_a_receipt_to_a_message_of_long_ago(monkeypatch):
+    monkeypatch.setattr(causal_order, "HOPS_KEPT", 100)
+    monkeypatch.setattr(causal_order, "READ_AHEAD_EVENTS", 10)
+    sent = [Sent(role="server", lane="a", peer="b", kind="x", message=f"m{n}", time=n) for n in range(999)]
+    late = Received(role="server", lane="b", peer="a", kind="x", message="m4", time=999)
+    *_others, last = with_vector_clocks(exported_steps_of_stream([event] for event in (*sent, late)))
+    assert last == (late, {"a": 5, "b": 1})
+
+
+@pytest.mark.parametrize("name", ["plot-kill", "kill-5"])
+def test_export_in_one_pass_has_the_order_of_the_whole_journal(name, monkeypatch):
+    monkeypatch.setattr(causal_order, "READ_AHEAD_EVENTS", 100)
+    events = read_journal(PICTURES / f"{name}.jsonl")[1]
+    blocks = map(list, batched(events, 20, strict=False))
+    in_one_pass = list(shiviz_log(exported_steps_of_stream(blocks)))
+    assert in_one_pass == list(shiviz_log(exported_steps(events, DiagramFilter(kinds=ALL_KINDS))))
 
 
 def test_very_late_message_is_not_reported_as_lost(monkeypatch, tmp_path):

@@ -1,4 +1,4 @@
-"""The events of a large journal, kept in a temporary file. As objects they would take four times the file's size.
+"""The events of a large journal, kept in a file. As objects they would take four times the file's size.
 
 The file holds the journal's lines in blocks, which are decoded whenever they are needed. State events stay in memory,
 because most queries need only them.
@@ -18,10 +18,11 @@ import threading
 import weakref
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from copy import copy
 from itertools import accumulate, islice
 from operator import attrgetter
-from typing import NamedTuple, overload
+from typing import IO, BinaryIO, NamedTuple, overload
 
 from coreto.journal.event import Event
 from coreto.journal.traffic_events import Received, Sent, Snapshot, Traffic, snapshot_subject
@@ -52,18 +53,24 @@ class _Block(NamedTuple):
 class StoredEvents(Sequence[Event]):
     """Events in file order; may be read from any thread. Reading by index is slow."""
 
-    def __init__(self, decode_lines: Callable[[bytes, bool], list[Event]]) -> None:
-        """`decode_lines` gets some lines, and whether to unpack the routine messages in them or to skip them."""
+    def __init__(self, decode_lines: Callable[[bytes, bool], list[Event]], journal: BinaryIO | None = None) -> None:
+        """`decode_lines` gets some lines, and whether to unpack the routine messages in them or to skip them.
+
+        `journal` is a file that already has all the lines that will be added, from its current position on. Without
+        it, they are copied to a temporary file.
+        """
         self._decode = decode_lines
         self.on_progress: Callable[[float], None] = lambda _share: None
         """Called whenever a block is read, with the share of the journal that lies before it."""
         self._has_routine = True
         self._read_offsets: frozenset[int] | None = None
         """The blocks that a view from `near` reads in full; None for all."""
-        self._file = tempfile.TemporaryFile(prefix="journal-")  # noqa: SIM115 -- closed with the last view of it
+        self._is_copy = journal is None
+        self._file = journal or tempfile.TemporaryFile(prefix="journal-")  # noqa: SIM115 -- closed with its last view
+        self._start = self._file.tell()
         self._lock = threading.Lock()
         # The views that `between` makes share the lock, so the file is closed when the last of them is gone.
-        weakref.finalize(self._lock, self._file.close)
+        weakref.finalize(self._lock, _discard, self._file)
         self._blocks: list[_Block] = []
         self.size = 0
         """The bytes of the whole journal's lines."""
@@ -81,13 +88,14 @@ class StoredEvents(Sequence[Event]):
 
     def add(self, lines: bytes, events: list[Event]) -> None:
         """Append some lines, which hold these events. Raise `OSError` if the disk is full."""
+        offset = self.size
+        if self._is_copy:
+            self._file.write(lines)
+            self._file.flush()
+        self.size += len(lines)
         if not events:
             return
-        offset = self.size
         times = list(map(_time, events))
-        self._file.write(lines)
-        self._file.flush()
-        self.size += len(lines)
         ids_sent_earlier = self._ids_sent_in_block
         ids_sent = {event.message for event in events if type(event) is Sent}
         self._ids_sent_in_block = ids_sent
@@ -251,10 +259,15 @@ class StoredEvents(Sequence[Event]):
             return self._within_period(self._known_without_reading(block))
         self.on_progress(block.offset / self.size)
         with self._lock:
-            self._file.seek(block.offset)
+            self._file.seek(self._start + block.offset)
             lines = self._file.read(block.size)
         events = self._decode(lines, self._has_routine)
         return events if self._covers(block) else self._within_period(events)
+
+
+def _discard(file: IO[bytes]) -> None:
+    with suppress(OSError):  # closing writes the buffer, which fails again on a full disk
+        file.close()
 
 
 def between(events: Sequence[Event], since: float, until: float) -> Sequence[Event]:

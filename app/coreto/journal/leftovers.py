@@ -1,4 +1,4 @@
-"""Names temporary files after their process, so that a later run can tell which ones a killed process has left."""
+"""Marks unfinished files with their process, so that a later run can tell which ones a killed process has left."""
 
 from __future__ import annotations
 
@@ -14,6 +14,12 @@ from pathlib import Path
 def owner_tag() -> str:
     """Return the part of a temporary name that identifies this process, such as `~3fa2c1d0-4242~`."""
     return f"~{_machine()}-{os.getpid()}~"
+
+
+def is_owner_running(tag: str) -> bool:
+    """Whether an `owner_tag` names a process that runs on this computer."""
+    found = re.fullmatch(rf"~{_machine()}-(\d{{1,9}})~", tag)
+    return found is not None and _is_running(int(found[1]))
 
 
 def leftovers_in(folder: Path) -> list[Path]:

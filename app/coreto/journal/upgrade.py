@@ -15,6 +15,8 @@ from coreto.journal.events import ClockRound, RoleChanged
 from coreto.journal.routine_packing import Routine
 from coreto.journal.traffic_events import Applied, LogChanged, LoggedEntry
 
+LAST_UPGRADED_VERSION = 5
+"""The events of later versions are read as they are."""
 CLOCK_RESOLUTION = 1 / 64
 """Seconds between two ticks of the coarsest clock that a server may have had: that of Windows."""
 CLOCK_STEP_SECONDS = 0.128

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from coreto.journal.event import Event
 from coreto.journal.events import Violated
-from coreto.journal.file import Header, JournalFile
+from coreto.journal.file import Header, write_journal
 from coreto.journal.sink import EventRing, Sink
 from coreto.texts import _
 from coreto.views.monitor import Monitor, describe_violation
@@ -49,13 +49,10 @@ class MonitoringSink:
 
     def _dump(self, path: Path, ring: EventRing) -> None:
         try:
-            file = JournalFile(path, self._header, self._alarm)
+            write_journal(path, self._header, ring.events())
         except OSError as error:
             self._alarm(_("The journal {file} cannot be written: {reason}", file=path, reason=error.strerror))
             return
-        for event in ring.events():
-            file.record(event)
-        file.close()
         self._alarm(_("The events before the violation are in {file}.", file=path))
 
 

@@ -9,7 +9,8 @@ from __future__ import annotations
 import argparse
 import sys
 import threading
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import msgspec
@@ -21,7 +22,7 @@ from coreto.cli.viewing.journal_output import header
 from coreto.exercises.submissions.archives import ArchiveError, archive_ending
 from coreto.exercises.submissions.folders import RESULTS_MARKER
 from coreto.journal.event import Event
-from coreto.journal.file import JournalFile
+from coreto.journal.file import write_journal
 from coreto.journal.new_file import write_replacing
 from coreto.launcher.program import signals, stop_request
 from coreto.output.control_characters import write_lines
@@ -207,23 +208,27 @@ def _judge_and_save(
 ) -> SystemReport:
     """Judge a record, and return the report with pictures of its verdicts. Save the record in `folder`, and beside it
     the *replay*: a journal of the run, for `coreto open`."""
-    try:
+    with _saving_in(folder):
         write_replacing(folder / RECORD, encode_record(record))
         (folder / REPLAY).unlink(missing_ok=True)
-        if not record.entries:
-            return judge(record, edition)
-        started_at = min((entry.time for entry in record.entries if entry.kind == "started"), default=0.0)
-        file = JournalFile(folder / REPLAY, msgspec.structs.replace(header("check"), started=started_at), say)
-    except OSError as error:
-        raise FormatError(_("{file} cannot be written: {reason}", file=folder, reason=error.strerror)) from None
+    if not record.entries:
+        return judge(record, edition)
+    started_at = min((entry.time for entry in record.entries if entry.kind == "started"), default=0.0)
     events: list[Event] = []
     try:
         report = judge(record, edition, events.append, group=corrections)
     finally:
-        for event in events:
-            file.record(event)
-        file.close()
+        with _saving_in(folder):
+            write_journal(folder / REPLAY, msgspec.structs.replace(header("check"), started=started_at), events)
     return with_pictures(report, events, started_at)
+
+
+@contextmanager
+def _saving_in(folder: Path) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise FormatError(_("{file} cannot be written: {reason}", file=folder, reason=error.strerror)) from None
 
 
 def _member_count(name: str, options: argparse.Namespace) -> int | None:

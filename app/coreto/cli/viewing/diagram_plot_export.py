@@ -10,19 +10,18 @@ import argparse
 import math
 import sys
 from collections.abc import Iterable, Sequence
+from itertools import chain
 from pathlib import Path
 
 import msgspec
 
 from coreto.cli.printing import columns, say, show
-from coreto.cli.projects.tap import journal_of
 from coreto.cli.statuses import DONE, USAGE, CommandError, refuse_flags
-from coreto.cli.viewing.journal_input import read_as_far_as_possible
+from coreto.cli.viewing.journal_input import no_events_error, read_as_far_as_possible, stream_as_far_as_possible
 from coreto.cli.working_line import WorkingLine
 from coreto.journal.event import Event
 from coreto.journal.events_on_disk import between
-from coreto.journal.file import VERSION, Header
-from coreto.journal.merge import merge
+from coreto.journal.file import VERSION, Header, JournalReader
 from coreto.journal.new_file import picture_path, write_new, write_new_parts
 from coreto.journal.tapped_events import is_tapped
 from coreto.journal.traffic_events import Sent
@@ -30,20 +29,19 @@ from coreto.output.control_characters import write_lines
 from coreto.output.dates import MomentError, read_moment
 from coreto.output.line_wrapping import wrap_text
 from coreto.output.results import Drawing
-from coreto.projects.tap.files import is_capture
+from coreto.projects.tap.capture_file import is_capture
 from coreto.texts import _
 from coreto.texts.quantities import UnreadableError, read_jump
 from coreto.views.picture.categories import ALL_KINDS, CATEGORIES
-from coreto.views.picture.coordinates import place_diagram
-from coreto.views.picture.draw import plot_svg
-from coreto.views.picture.event_selection import EVENTS_MAX, DiagramFilter, exported_steps, select_events
+from coreto.views.picture.causal_order import Step
+from coreto.views.picture.event_selection import (
+    EVENTS_MAX,
+    DiagramFilter,
+    exported_steps,
+    exported_steps_of_stream,
+    select_events,
+)
 from coreto.views.picture.exports import json_lines, shiviz_log
-from coreto.views.picture.layout import lay_out
-from coreto.views.picture.panels import PANELS, PANELS_DEFAULT
-from coreto.views.picture.plot import COLUMNS_DEFAULT, RANGE_COLUMNS, write_sparklines
-from coreto.views.picture.series import series_of
-from coreto.views.picture.svg import write_svg
-from coreto.views.picture.text import write_text
 from coreto.views.picture.windows import (
     NothingToShowError,
     Window,
@@ -52,9 +50,21 @@ from coreto.views.picture.windows import (
     window_around,
     window_of_last_events,
 )
-from coreto.web.hosting.journal_page import page_parts, warn_if_truncated
+lazy from coreto.cli.projects.tap import journal_of
+lazy from coreto.journal.merge import merge
+lazy from coreto.views.picture.coordinates import place_diagram
+lazy from coreto.views.picture.draw import plot_svg
+lazy from coreto.views.picture.layout import lay_out
+lazy from coreto.views.picture.panels import PANELS, PANELS_DEFAULT
+lazy from coreto.views.picture.plot import COLUMNS_DEFAULT, RANGE_COLUMNS, write_sparklines
+lazy from coreto.views.picture.series import series_of
+lazy from coreto.views.picture.svg import write_svg
+lazy from coreto.views.picture.text import write_text
+lazy from coreto.web.hosting.journal_page import page_parts, warn_if_truncated
 
 PAGE_REFUSES = ("--from", "--around", "--last", "--lanes", "--kinds", "--entry", "--channel")
+COMMANDS_WITH_FINDINGS = ("tap", "check")
+"""Their journals may withdraw a finding at any later time."""
 
 
 def run_pictures(options: argparse.Namespace) -> int:
@@ -62,6 +72,8 @@ def run_pictures(options: argparse.Namespace) -> int:
     try:
         paths = [Path(file) for file in options.files]
         captures = [path for path in paths if is_capture(path)]
+        if not captures and _is_whole_export(options):
+            return _export_in_one_pass(paths[0], options)
         capture_journals = [journal_of(captures, options)] if captures else []  # it shows its own progress
         with WorkingLine() as progress_line:
             file_journals = [_read(path, progress_line) for path in paths if path not in captures]
@@ -71,9 +83,7 @@ def run_pictures(options: argparse.Namespace) -> int:
                 return _diagram(events, options, progress_line)
             if options.command == "plot":
                 return _plot(events, options, progress_line)
-            # Whatever version the files have, their events were upgraded while they were read.
-            header = msgspec.structs.replace(headers[0], version=VERSION)
-            return _export(header, events, options, progress_line)
+            return _export(headers[0], events, options, progress_line)
     except (MomentError, UnreadableError) as error:
         raise CommandError(str(error), USAGE) from None
     except OSError as error:
@@ -101,9 +111,9 @@ def _refuse_flags_without_effect(options: argparse.Namespace) -> None:
 
 
 def _read(path: Path, progress_line: WorkingLine) -> tuple[Header, Sequence[Event]]:
-    header, events = read_as_far_as_possible(path, progress_line)
+    header, events = read_as_far_as_possible(path, progress_line, in_place=True)
     if not events:
-        raise CommandError(_("The journal {file} has no events yet.", file=path), USAGE)
+        raise no_events_error(path)
     return header, events
 
 
@@ -156,7 +166,34 @@ def _export(header: Header, events: Sequence[Event], options: argparse.Namespace
     # A diagram leaves out heartbeats by default, but an export has every category.
     if not filters.kinds and not filters.entry and not filters.channel:
         filters = msgspec.structs.replace(filters, kinds=ALL_KINDS)
-    steps = exported_steps(events, filters)
+    return _export_steps(header, exported_steps(events, filters), options, progress_line)
+
+
+def _is_whole_export(options: argparse.Namespace) -> bool:
+    """Whether the command writes out every event of one journal, so that none depends on a much later one."""
+    if options.command != "export" or options.format == "page" or len(options.files) > 1:
+        return False
+    if any((options.since, options.until, options.around, options.last)):
+        return False
+    if any((options.lanes, options.kinds, options.entry, options.channel)):
+        return False
+    with JournalReader(Path(options.files[0])) as reader:
+        return reader.header.command not in COMMANDS_WITH_FINDINGS
+
+
+def _export_in_one_pass(path: Path, options: argparse.Namespace) -> int:
+    with WorkingLine() as progress_line, JournalReader(path) as reader:
+        blocks = stream_as_far_as_possible(path, reader, progress_line)
+        first_block = next(blocks)  # a journal without events is refused before anything is written
+        steps = exported_steps_of_stream(chain([first_block], blocks))
+        return _export_steps(reader.header, steps, options, progress_line)
+
+
+def _export_steps(
+    header: Header, steps: Iterable[Step], options: argparse.Namespace, progress_line: WorkingLine
+) -> int:
+    # Whatever version the files have, their events were upgraded while they were read.
+    header = msgspec.structs.replace(header, version=VERSION, unfinished=header.unfinished if header.is_cut_off else "")
     parts = shiviz_log(steps) if options.format == "shiviz" else json_lines(steps, header)
     return _write_parts(parts, Path(options.output or "-"), progress_line)
 

@@ -98,7 +98,7 @@ def _read(path: Path, options: argparse.Namespace) -> Sequence[Event]:
     from coreto.cli.projects.tap import journal_of
     from coreto.cli.viewing.journal_input import read_as_far_as_possible
     from coreto.cli.working_line import WorkingLine
-    from coreto.projects.tap.files import is_capture
+    from coreto.projects.tap.capture_file import is_capture
 
     if is_capture(path):
         return journal_of([path], options)[1]

@@ -19,7 +19,7 @@ import re
 import tempfile
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from io import BufferedIOBase
 from itertools import islice
 from pathlib import Path
@@ -27,6 +27,7 @@ from pathlib import Path
 import msgspec
 
 from coreto.journal.sink import Sink
+from coreto.projects.tap.capture_file import open_decompressed
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.formats.protobuf import Protobuf
 from coreto.projects.tap.formats.schema import Schema, SchemaError
@@ -51,29 +52,13 @@ PROTOS_MAX = 200
 FOLDERS_MAX = 5000
 """Maximum `.proto` files that are read, and folders in which they are looked for."""
 
-_GZIP = b"\x1f\x8b"
 _NOT_ASCII = re.compile(r"[^\x00-\x7f]")
-_SUFFIXES = (".pcap", ".pcapng", ".cap")
 _NOT_THE_PROJECT = frozenset({"node_modules", "site-packages", "venv", "vendor", "google"})
 """Folders of libraries, whose `.proto` files are not read."""
 
 
 class CaptureError(ExplainedError):
     """Raised if one of the tap's input files is unusable."""
-
-
-def is_capture(path: Path) -> bool:
-    """Whether a file is a capture, by its first bytes or else by its name. A pipe is not read."""
-    try:
-        if path.is_file():
-            with _open_decompressed(path) as file:
-                first_bytes = file.read(4)
-            # A file that begins with a brace is a journal, whatever its name.
-            if begins_capture(first_bytes) or first_bytes.startswith(b"{"):
-                return begins_capture(first_bytes)
-    except OSError, EOFError, zlib.error:
-        pass
-    return path.suffix.lower() in _SUFFIXES
 
 
 def read_capture(
@@ -212,17 +197,11 @@ class _RereadableCapture:
             yield data, file_number
 
 
-@contextmanager
-def _open_decompressed(path: Path) -> Iterator[BufferedIOBase]:
-    with path.open("rb") as file:
-        yield gzip.GzipFile(fileobj=file) if file.peek(2).startswith(_GZIP) else file
-
-
 def _all_pieces(paths: Sequence[Path]) -> Iterator[tuple[bytes, int]]:
     """Yield the pieces of the files, each with the number of its file."""
     for file_number, path in enumerate(paths):
         try:
-            with _open_decompressed(path) as file:
+            with open_decompressed(path) as file:
                 pieces = _pieces(file)
                 first_piece = next(pieces)
                 _refuse_other_files(path, first_piece)

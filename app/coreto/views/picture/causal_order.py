@@ -10,9 +10,12 @@ a message, the `Hop` that they share.
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from heapq import heappop, heappush, heapreplace
+from itertools import chain
+from operator import attrgetter
 
 import msgspec
 
@@ -24,6 +27,10 @@ SKEW_SECONDS = 1.0
 """How far ahead a journal on disk is read for the `Sent` of a receipt, in case the sender's clock is ahead."""
 HOPS_KEPT = 20_000
 """How many of the latest messages are remembered until they arrive. Those that arrive late are remembered anyway."""
+UNDELIVERED_HOPS_KEPT = 50_000
+"""How many older messages are remembered because they have not reached their addressee."""
+READ_AHEAD_EVENTS = 100_000
+"""How far `causal_order_of_stream` reads ahead. A `Sent` that is recorded further behind its receipt is not matched."""
 
 
 class Hop(msgspec.Struct, gc=False):
@@ -33,6 +40,8 @@ class Hop(msgspec.Struct, gc=False):
     addressee: str
     is_sent: bool = False
     """Whether the stream has passed the `Sent`."""
+    is_delivered: bool = False
+    """Whether the stream has passed its receipt by the addressee."""
     receivers: tuple[str, ...] = ()
     """The lanes that have received it so far. A publication has several."""
     is_shown: bool = False
@@ -80,8 +89,34 @@ class History(msgspec.Struct, frozen=True):
 
 def causal_order(events: Sequence[Event], omitted_types: frozenset[type[Event]] = frozenset()) -> Iterator[Step]:
     """Merge the events of all lanes, ordered by cause and time. The events of each lane must already be in order."""
-    sorter = _CausalSorter(late_message_ids(events))
-    for block, earliest_later_time in blocks_of(events):
+    return _sort_blocks(blocks_of(events), _CausalSorter(late_message_ids(events)), omitted_types)
+
+
+def causal_order_of_stream(blocks: Iterable[list[Event]], omitted_types: frozenset[type[Event]]) -> Iterator[Step]:
+    """Like `causal_order`, for events that are read only once."""
+    return _sort_blocks(_reading_ahead(blocks), _CausalSorter(frozenset()), omitted_types)
+
+
+def _reading_ahead(blocks: Iterable[list[Event]]) -> Iterator[tuple[Sequence[Event], float]]:
+    """Yield each block with the earliest time in the next `READ_AHEAD_EVENTS` events."""
+    held: deque[list[Event]] = deque()
+    earliest_times: deque[float] = deque()
+    held_count = 0
+    for block in filter(None, blocks):
+        held.append(block)
+        earliest_times.append(min(map(attrgetter("time"), block)))
+        held_count += len(block)
+        while held_count - len(held[0]) >= READ_AHEAD_EVENTS:
+            held_count -= len(held[0])
+            earliest_times.popleft()
+            yield held.popleft(), min(earliest_times)
+    yield list(chain.from_iterable(held)), math.inf
+
+
+def _sort_blocks(
+    blocks: Iterable[tuple[Sequence[Event], float]], sorter: _CausalSorter, omitted_types: frozenset[type[Event]]
+) -> Iterator[Step]:
+    for block, earliest_later_time in blocks:
         sorter.add([event for event in block if type(event) not in omitted_types])
         yield from sorter.take_until(earliest_later_time - SKEW_SECONDS)
         while sorter.give_up_waiting(earliest_later_time - 2 * SKEW_SECONDS):
@@ -99,6 +134,7 @@ class _CausalSorter:
         self._heads: list[_Queued] = []
         self._hops: dict[str, Hop] = {}
         """By message id, the oldest first."""
+        self._hops_max = 2 * HOPS_KEPT
         self._waiting: dict[str, list[_Queued]] = {}
         """The heads that are out of the heap until their message has been sent, by its id."""
         self._orphans: set[int] = set()
@@ -125,11 +161,14 @@ class _CausalSorter:
         while heads and heads[0][0] <= time:
             _time, position, event = heads[0]
             hop = None
-            if type(event) is Received and (hop := hops.get(event.message)) is not None and not hop.is_sent:
-                if position not in self._orphans:
+            if type(event) is Received and (hop := hops.get(event.message)) is not None:
+                if hop.is_sent:
+                    hop.is_delivered |= hop.addressee == event.lane
+                elif position in self._orphans:
+                    hop = None
+                else:
                     waiting.setdefault(event.message, []).append(heappop(heads))
                     continue
-                hop = None
             queue = queues[event.lane]
             queue.popleft()
             if queue:
@@ -164,10 +203,18 @@ class _CausalSorter:
         return True
 
     def forget_old_hops(self) -> None:
-        if len(self._hops) > 2 * HOPS_KEPT + len(self._late_ids):
-            for message_id in list(self._hops)[:-HOPS_KEPT]:
-                if self._hops[message_id].is_sent and message_id not in self._late_ids:
-                    del self._hops[message_id]
+        hops = self._hops
+        if len(hops) < self._hops_max:
+            return
+        undelivered_count = 0
+        for message_id, hop in reversed(list(hops.items())[:-HOPS_KEPT]):
+            if not hop.is_sent or message_id in self._late_ids:
+                continue
+            if hop.is_delivered or undelivered_count >= UNDELIVERED_HOPS_KEPT:
+                del hops[message_id]
+            else:
+                undelivered_count += 1
+        self._hops_max = len(hops) + HOPS_KEPT
 
 
 def with_textbook_clocks(steps: Iterable[Step]) -> Iterator[Step]:

@@ -31,7 +31,14 @@ from coreto.views.picture.categories import (
     HeartbeatDetector,
     category_of,
 )
-from coreto.views.picture.causal_order import History, Hop, Step, causal_order, with_textbook_clocks
+from coreto.views.picture.causal_order import (
+    History,
+    Hop,
+    Step,
+    causal_order,
+    causal_order_of_stream,
+    with_textbook_clocks,
+)
 from coreto.views.picture.focus import election_events, entry_events, id_of, publication_indexes, tapped_publications
 from coreto.views.picture.windows import (
     MARGIN_AFTER,
@@ -113,7 +120,17 @@ def exported_steps(events: Sequence[Event], filters: DiagramFilter) -> Iterator[
         return causal_order(select_events(events, filters).history.events)
     if filters.lanes or filters.is_about_entries or filters.kinds != ALL_KINDS or window != whole_window(events):
         return _picker_for(events, filters, window).matching_steps()
-    return (step for step in _drawable_steps(events) if type(step[0]) is not Sent or not _is_to_own_lane(step[0]))
+    return _without_messages_to_own_lane(_drawable_steps(events))
+
+
+def exported_steps_of_stream(blocks: Iterable[list[Event]]) -> Iterator[Step]:
+    """Like `exported_steps` without filters, reading the events only once. They must contain no findings, since a later
+    event may withdraw one."""
+    return _without_messages_to_own_lane(causal_order_of_stream(blocks, _SNAPSHOT_TYPES))
+
+
+def _without_messages_to_own_lane(steps: Iterable[Step]) -> Iterator[Step]:
+    return (step for step in steps if type(step[0]) is not Sent or not _is_to_own_lane(step[0]))
 
 
 def _picker_for(events: Sequence[Event], filters: DiagramFilter, window: Window) -> _EventPicker:

@@ -6,7 +6,7 @@ A class's journal has a million events, so the text is yielded in parts, and the
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from functools import cache, lru_cache
+from functools import lru_cache
 from itertools import islice
 
 import msgspec
@@ -81,6 +81,7 @@ def _shiviz_events(steps: Iterable[Step]) -> Iterator[str]:
         message = kind_of_event(role="", lane=lane, peer=peer, kind=kind, first=first, last=last, count=count)
         return _on_one_line(describe_event(message))
 
+    templates: dict[tuple[str, int], str] = {}  # a lane's clock only ever gains lanes, so their count identifies them
     for event, clock in with_vector_clocks(steps):
         # Most of Coreto's own messages are heartbeats, which differ only in what their description leaves out.
         if (type(event) is Sent or type(event) is Received) and not event.pattern:
@@ -89,18 +90,18 @@ def _shiviz_events(steps: Iterable[Step]) -> Iterator[str]:
             )
         else:
             text = _on_one_line(describe_event(event))
-        vector = _vector_template(tuple(clock)) % tuple(clock.values())
-        yield f"{_shiviz_host(event.lane)} {vector} {event.time:.6f} {event.clock}\n{text}\n"
+        key = (event.lane, len(clock))
+        template = templates.get(key) or templates.setdefault(key, _shiviz_template(event.lane, clock))
+        yield template % (*clock.values(), event.time, event.clock, text)
 
 
-@lru_cache(DESCRIPTIONS_KEPT)
-def _vector_template(lanes: tuple[str, ...]) -> str:
-    """Return a JSON object with these keys, and `%d` for each value."""
-    keys = (msgspec.json.encode(_shiviz_host(lane)).decode().replace("%", "%%") for lane in lanes)
-    return "{" + ", ".join(f"{key}: %d" for key in keys) + "}"
+def _shiviz_template(lane: str, clock: VectorClock) -> str:
+    """Return an event's two lines, with placeholders for the vector's values, the time, the stamp and the text."""
+    keys = (msgspec.json.encode(_shiviz_host(other)).decode().replace("%", "%%") for other in clock)
+    vector = ", ".join(f"{key}: %d" for key in keys)
+    return f"{_shiviz_host(lane).replace('%', '%%')} {{{vector}}} %.6f %d\n%s\n"
 
 
-@cache
 def _shiviz_host(lane: str) -> str:
     """Return a name without spaces, because a name in ShiViz ends at a space."""
     return "_".join(lane.split()) or "?"
