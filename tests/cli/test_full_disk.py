@@ -17,7 +17,7 @@ from tests.cli.test_output_guard import EARLIER_REPORTS, flags_by_command
 from tests.compatibility.released_files import FILES
 from tests.journal.examples import JOURNAL
 from tests.support.captures import System, pcap
-from tests.support.exercises import solution_text
+from tests.support.exercises import starter_path
 from tests.support.ports import free_base_port
 from tests.support.program import run
 
@@ -28,7 +28,7 @@ DISK_BYTES = 256 * 1024
 CAUSE = os.strerror(errno.ENOSPC)
 REPORT_FLAGS = "--junit --html --gradescope"
 ONE_PROGRAM = {
-    "client": "--part 1 -- PYTHON STARTERS/client.py {user} {broker} {proxy}",
+    "client": "--part 1 -- PYTHON STARTERS/client.py {user} {channel}",
     "server": "--part 1 -- PYTHON STARTERS/server.py {name} {broker} {proxy} {reference}",
     "reference": "-- PYTHON STARTERS/reference.py {port}",
 }
@@ -39,7 +39,7 @@ RUNS = {
     "proxy": ("--journal", "--base-port PORT"),
     "server": ("--journal", "--name s1 --data data --base-port PORT"),
     "view": ("--journal", "--base-port PORT"),
-    "bench": ("--svg", "publish --clients 1 --window 1 --runs 1 --seconds 0.2 --warmup 0 --base-port PORT"),
+    "bench": ("--svg", "publish --clients 1 --window 1 --runs 1 --seconds 0.2 --warmup 0.1 --base-port PORT"),
     "tap": ("--journal", "run.pcap"),
     "diagram": ("--svg", "run.jsonl"),
     "plot": ("--svg", "run.jsonl"),
@@ -81,7 +81,7 @@ def disk(tmp_path, monkeypatch):
     Path("results/group").mkdir(parents=True)
     shutil.copy(FILES / "system-3.record", "results/group/system.record")
     Path("class/ana").mkdir(parents=True)
-    Path("class/ana/lamport.py").write_text(solution_text("lamport"), "utf-8")
+    Path("class/ana/lamport.py").write_text(starter_path("lamport").read_text("utf-8"), "utf-8")  # it fails
     folder = tmp_path / "disk"
     folder.mkdir()
     mount = ["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES}", "tmpfs", folder]

@@ -67,5 +67,5 @@ def test_role_configuration_survives_serialization_for_a_child_process():
 def test_only_launch_command_entry_points_take_an_argparse_namespace():
     root = Path(coreto.__file__).parent
     sources = [*(root / "launcher").rglob("*.py"), *(root / "cli" / "launch").glob("*.py")]
-    takers = {name for file in sources for name in re.findall(r"def (\w+)\([^)]*Namespace", file.read_text("utf-8"))}
+    takers = {name for file in sources for name in re.findall(r"def (\w+)[\[(][^)]*Namespace", file.read_text("utf-8"))}
     assert takers == {"run_up", "run_role_command", "run_key", "run_dialects", "typed_options"}

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import NamedTuple
@@ -54,6 +54,7 @@ from coreto.projects.check.programs.stand_ins import PortForwarder, StandInBroke
 from coreto.projects.check.programs.steps import take_steps
 from coreto.projects.check.programs.typed_answers import Typist
 from coreto.projects.check.rules.judging import judge
+from coreto.projects.check.rules.rule import AnyVerdict
 from coreto.projects.compose.folders import TooLargeError
 from coreto.teaching.scenarios.model import ClusterPart
 from coreto.teaching.scenarios.run import EXPLAINED_ERRORS
@@ -102,12 +103,13 @@ def run_check(
     folder: Path,
     make_operator: MakeOperator = None,
     on_step: Callable[[str], object] = lambda text: None,
+    on_verdicts: Callable[[Sequence[AnyVerdict]], object] = lambda verdicts: None,
 ) -> CheckReport:
     """Run a check and return the report. `folder` is for the files of the programs.
 
     `make_operator` creates the object that operates the client under test; by default, a `TypingOperator`. With
     `--by-hand` a person starts the client, so the report lists no restrictions. `on_step` gets a sentence at the
-    beginning of each step.
+    beginning of each step. If the job `reports_early`, `on_verdicts` gets all verdicts so far at its end.
     """
     started_at = time.monotonic()
     meter = make_meter(enclosed=job.enclosed)
@@ -115,6 +117,7 @@ def run_check(
     meter.start()
     recorder = CheckRecorder(meter, job.timeout_factor, keeps_output=job.kind in ("client", "pair"))
     recorder.on_step = on_step
+    recorder.on_verdicts = on_verdicts
     error_text = ""
     restrictions: list[str] = []
     hidden_commands = hidden_commands_of(job)

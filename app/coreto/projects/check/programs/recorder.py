@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -24,6 +24,7 @@ from coreto.projects.check.program_record import (
     ProgramRecord,
 )
 from coreto.projects.check.programs.cpu_deadlines import CpuDeadline
+from coreto.projects.check.rules.rule import AnyVerdict
 from coreto.teaching.scenarios.stage import StallMeter
 from coreto.texts import _
 
@@ -61,6 +62,7 @@ class CheckRecorder:
         self.on_poll: Callable[[], None] = lambda: None
         """Called repeatedly during every wait. The stand-in broker has no thread, so it relays messages here."""
         self.on_step: Callable[[str], object] = lambda text: None
+        self.on_verdicts: Callable[[Sequence[AnyVerdict]], object] = lambda verdicts: None
         """Called at the beginning of each step, with a sentence for the progress line."""
         self._timeout_factor = timeout_factor
         self._keeps_output = keeps_output

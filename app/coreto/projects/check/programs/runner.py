@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import msgspec
@@ -18,6 +18,7 @@ from coreto.net.sandbox_command import enclosing_command, no_sandbox_sentence
 from coreto.net.threads import ThreadGroup
 from coreto.projects.check.programs.checker import run_check
 from coreto.projects.check.programs.report import CheckJob, CheckReport
+from coreto.projects.check.rules.judging import ProgramVerdict
 from coreto.store.temporary_folders import temporary_folder
 from coreto.texts import _, activate
 
@@ -25,14 +26,23 @@ JOB_FILE = "job.json"
 REPORT_FILE = "report.json"
 STEP_FILE = "step.txt"
 """Holds a sentence about the current step."""
-STEP_POLL_SECONDS = 0.25
+VERDICTS_FILE = "verdicts.json"
+"""Holds the verdicts so far."""
+STEP_POLL_SECONDS = 0.1
 TIME_LIMIT_FACTOR = 6.0
 """Maximum duration of a check, as a multiple of the program's time limit."""
 
+ShowVerdicts = Callable[[Sequence[ProgramVerdict]], None]
 
-def run_enclosed(job: CheckJob, show_step: Callable[[str], None] = lambda text: None) -> CheckReport:
+
+def run_enclosed(
+    job: CheckJob,
+    show_step: Callable[[str], None] = lambda text: None,
+    show_verdicts: ShowVerdicts = lambda verdicts: None,
+) -> CheckReport:
     """Run a check and return its report. If the checker's process fails or takes too long, the report has the reason in
-    `error_text`. `show_step` is called regularly, from another thread, with a sentence about the current step."""
+    `error_text`. `show_step` is called regularly, from another thread, with a sentence about the current step, and
+    `show_verdicts` with the verdicts so far."""
     command_prefix = enclosing_command()
     if job.needs_sandbox and not command_prefix:
         return CheckReport(job.kind, job.seed, error_text=no_sandbox_sentence())
@@ -44,7 +54,7 @@ def run_enclosed(job: CheckJob, show_step: Callable[[str], None] = lambda text: 
         # The word `client` only selects a command that takes `--prepared`. The kind of check is in the job's file.
         with ThreadGroup() as threads:
             (folder / STEP_FILE).write_text(_("Preparing the check"), "utf-8")
-            threads.repeat("check-step", STEP_POLL_SECONDS, lambda: _report_step(folder, show_step))
+            threads.repeat("check-step", STEP_POLL_SECONDS, lambda: _report_progress(folder, show_step, show_verdicts))
             finished = run_child(["check", "client", "--prepared", name], limit, before=command_prefix)
         if finished is None:
             return CheckReport(
@@ -56,7 +66,9 @@ def run_enclosed(job: CheckJob, show_step: Callable[[str], None] = lambda text: 
         return CheckReport(job.kind, job.seed, error_text=lines[-1] if lines else _("The checker exited."))
 
 
-def _report_step(folder: Path, show_step: Callable[[str], None]) -> None:
+def _report_progress(folder: Path, show_step: Callable[[str], None], show_verdicts: ShowVerdicts) -> None:
+    with contextlib.suppress(OSError, msgspec.DecodeError):  # there are none yet, or they are being written
+        show_verdicts(msgspec.json.decode((folder / VERDICTS_FILE).read_bytes(), type=list[ProgramVerdict]))
     with contextlib.suppress(OSError):
         if text := (folder / STEP_FILE).read_text("utf-8", "replace"):  # it is empty while it is being written
             show_step(text)
@@ -67,5 +79,10 @@ def run_prepared(folder: Path) -> None:
     job = msgspec.json.decode((folder / JOB_FILE).read_bytes(), type=CheckJob)
     activate(job.language)
     tempfile.tempdir = str(folder)  # so that the checker's own temporary files go with the job's, even if it is killed
-    report = run_check(job, folder, on_step=lambda text: (folder / STEP_FILE).write_text(text, "utf-8"))
+    report = run_check(
+        job,
+        folder,
+        on_step=lambda text: (folder / STEP_FILE).write_text(text, "utf-8"),
+        on_verdicts=lambda verdicts: (folder / VERDICTS_FILE).write_bytes(msgspec.json.encode(verdicts)),
+    )
     (folder / REPORT_FILE).write_bytes(msgspec.json.encode(report))

@@ -10,13 +10,16 @@ precautions keep a program from being blamed for the checker's environment:
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Collection, Iterable
+from itertools import islice
 from typing import NamedTuple
 
 from coreto.projects.check.programs.cpu_deadlines import TooSlowError
 from coreto.projects.check.programs.recorder import CheckRecorder, StuckError
 from coreto.projects.check.programs.report import RULES, CheckJob, needed_rules
-from coreto.projects.check.rules.judging import judge
+from coreto.projects.check.rules.judging import ProgramVerdict, judge
+from coreto.projects.check.rules.rule import DECIDED
 from coreto.texts import _
 
 TRIES = 2
@@ -44,15 +47,27 @@ class CheckStep(NamedTuple):
 
 def take_steps(job: CheckJob, steps: Iterable[CheckStep], recorder: CheckRecorder) -> None:
     """Run the steps that the job's rules need. Raise `StuckError` if the checker cannot go on."""
-    remaining = iter(steps)
-    for step in remaining:
+    upcoming = iter(steps)
+    remaining = deque(islice(upcoming, 1))
+    while remaining:
+        step = remaining.popleft()
         try:
             _run_until_certain(job, step, recorder)
         except (TooSlowError, _OurFaultError) as error:
             recorder.drop_step()
-            untried = {rule for untaken_step in (step, *remaining) for rule in untaken_step.rules}
+            untried = {rule for untaken_step in (step, *remaining, *upcoming) for rule in untaken_step.rules}
             recorder.record_action("untried", rules=",".join(sorted(untried)))
             raise StuckError(str(error)) from None
+        remaining.extend(upcoming)  # only now, because the first step determines the others
+        if job.reports_early and remaining:
+            recorder.on_verdicts(_verdicts_so_far(job, remaining, recorder))
+
+
+def _verdicts_so_far(job: CheckJob, remaining: Iterable[CheckStep], recorder: CheckRecorder) -> list[ProgramVerdict]:
+    """Return the verdicts of the rules that no remaining step tests. A later message may still break one of them."""
+    awaited = {rule for step in remaining for rule in step.rules}
+    verdicts = judge(RULES[job.kind], recorder.snapshot(), job.edition, job.only)
+    return [verdict for verdict in verdicts if verdict.rule not in awaited and verdict.result in DECIDED]
 
 
 def _run_until_certain(job: CheckJob, step: CheckStep, recorder: CheckRecorder) -> None:
