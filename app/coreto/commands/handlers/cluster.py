@@ -587,8 +587,9 @@ def _event_time(seconds: float) -> str:
 def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | Done:
     # The code that draws is loaded only when it is needed, so that the prompt starts sooner.
     from coreto.commands.cluster.diagram_events import events_around, events_of_entry, last_events
-    from coreto.views.picture.draw import draw_svg, picture_of
-    from coreto.views.picture.event_selection import EVENTS_MAX, DiagramFilter
+    from coreto.views.picture.draw import draw_svg
+    from coreto.views.picture.event_selection import EVENTS_MAX, DiagramFilter, select_events
+    from coreto.views.picture.layout import lay_out
     from coreto.views.picture.panels import DIAGRAM_TOPICS
     from coreto.views.picture.text import explain_messages, write_text
     from coreto.views.picture.windows import LAST_EVENTS
@@ -610,10 +611,10 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
         path = picture_path(str(path), notices.append)
         notices += write_file(path, draw_svg(events, filters))
         return Done(" ".join([*notices, _("The diagram is in {file}.", file=path)]))
-    picture = picture_of(events, filters)
-    return Drawing(
-        f"{picture.title} ({picture.subtitle})", tuple(write_text(picture)), picture.footer, explain_messages(picture)
-    )
+    selection = select_events(events, filters)
+    picture = lay_out(selection, _("What happened, message by message"))
+    meanings = explain_messages(selection.history.events)
+    return Drawing(f"{picture.title} ({picture.subtitle})", tuple(write_text(picture)), picture.footer, meanings)
 
 
 def _picture_and_file(subject: str, file: str) -> tuple[str, Path | None]:

@@ -52,6 +52,8 @@ class Event(NamedTuple):
     is_decisive: bool = True
     """False for events that also occur in a correct run, such as storing a client's message. The terminal diagram shows
     the messages that led to an event only if the event is decisive."""
+    short_sentence: str = ""
+    """For an event that is only a symptom: the sentence without the step's executed lines."""
 
     @property
     def place(self) -> str:
@@ -61,11 +63,6 @@ class Event(NamedTuple):
             return ""
         callers = (self.step.callers or {}).get(self.line, set()) - {self.line}
         return format_call(min(callers), self.line) if len(callers) == 1 else str(self.line)
-
-    @property
-    def short_sentence(self) -> str:
-        """The sentence, without the step's executed lines if it is only a symptom."""
-        return self.sentence if self.is_decisive else self.sentence.removesuffix(_of_lines(self.step))
 
 
 def key_events(run: Run, source: str) -> list[Event]:
@@ -387,7 +384,10 @@ class _Teller:
         """Return the variables that had a value before the crash, and are None after this restart."""
         before = self._previous[self._previous[restart]].state
         values = self._changes(restart)
-        return [name for name, text in before.variables.items() if text != values.get(name) == "None"] if before else []
+        if before is None:
+            return []
+        no_value = describe(None)
+        return [name for name, text in before.variables.items() if text != no_value and values.get(name) == no_value]
 
     def _changes(self, step: Step) -> dict[str, str]:
         """Return the variables that this step has changed, with their new values as text."""
@@ -415,7 +415,13 @@ def _evidence_events(failure: Failure) -> Iterator[Event]:
             sentence = _("node {node} restarts with only its stored data", node=step.node)
         else:
             continue
-        yield Event(step, report.line if report else None, sentence + _of_lines(step), is_decisive=False)
+        yield Event(
+            step,
+            report.line if report else None,
+            sentence + _of_lines(step),
+            is_decisive=False,
+            short_sentence=sentence,
+        )
 
 
 def _last_restart(steps: list[Step], evidence: tuple[Step, ...]) -> list[Event]:
@@ -432,7 +438,7 @@ def _last_restart(steps: list[Step], evidence: tuple[Step, ...]) -> list[Event]:
             named_nodes.add(step.node)
         elif remaining and step.kind is StepKind.RESTART and step.node in named_nodes:
             sentence = _("node {node} restarts with only its stored data", node=step.node)
-            events = [Event(step, None, sentence + _of_lines(step), is_decisive=False)]
+            events = [Event(step, None, sentence + _of_lines(step), is_decisive=False, short_sentence=sentence)]
     return events
 
 

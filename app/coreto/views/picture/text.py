@@ -13,10 +13,12 @@ The numbers in brackets are Lamport timestamps:
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import msgspec
 
+from coreto.journal.event import Event
+from coreto.journal.traffic_events import Message
 from coreto.texts import N_, _
 from coreto.views.picture.model import Arrow, Cell, Dot, Picture
 
@@ -67,9 +69,9 @@ def write_text(picture: Picture) -> list[TextLine]:
     return _TextDiagram(picture).lines()
 
 
-def explain_messages(picture: Picture) -> tuple[str, ...]:
-    """Return one line for each kind of message between Coreto's servers that the picture shows."""
-    kinds = {arrow.label.partition(" ")[0] for arrow in picture.arrows}
+def explain_messages(shown_events: Iterable[Event]) -> tuple[str, ...]:
+    """Return one line for each kind of message between Coreto's servers that a picture shows."""
+    kinds = {event.kind for event in shown_events if isinstance(event, Message)}
     return tuple(f"{kind}: {_(meaning)}" for kind, meaning in MESSAGE_MEANINGS.items() if kind in kinds)
 
 
