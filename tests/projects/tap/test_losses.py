@@ -259,7 +259,7 @@ def test_subscriber_that_got_nothing_is_reported_after_it_has_ended(topics, code
 
 
 def test_silent_bot_is_reported_after_it_has_ended():
-    assert brief(without(System().chat(12), "bia", 22)) == [("silent", "bia", 1)]
+    assert brief(without(System().chat(12), "bia", 36)) == [("silent", "bia", 1)]
 
 
 @pytest.mark.parametrize(("seconds", "count"), [(0, 0), (4, 1)])

@@ -231,19 +231,19 @@ def test_quiet_topic_is_not_an_error(topics, published):
 
 def test_silent_bot_is_reported_until_it_resumes():
     system = System().chat(12)
-    assert codes(without(system, "bia", 10)) == []
+    assert codes(without(system, "bia", 24)) == []  # many bots rest for 10 s after a round
     assert [(found.code, found.names) for found in findings(without(system, "bia", 12))] == [("silent", ("bia",))]
     assert codes(system.chat(1).wire) == []
 
 
 def test_killed_bot_is_not_reported_as_silent_even_if_its_connections_look_open():
-    tap = tapped(without(System().chat(12), "bia", 22), names=NAMES)
+    tap = tapped(without(System().chat(12), "bia", 36), names=NAMES)
     assert [found.code for found in tap.summary().findings] == ["silent"]
     tap = Tap()
     for address, name in NAMES.items():
         tap.name(address, name)
     tap.exited("bia", 137, 0.0, killed=True)
-    tap.feed(pcap(without(System().chat(12), "bia", 22).packets))
+    tap.feed(pcap(without(System().chat(12), "bia", 36).packets))
     tap.finish()
     assert tap.summary().findings == []
 

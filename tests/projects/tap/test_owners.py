@@ -12,9 +12,12 @@ from coreto.projects.tap import live
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.final_names import with_final_names
 from coreto.projects.tap.formats.schema import Schema
+from coreto.projects.tap.hosts import LOOPBACK
 from coreto.projects.tap.live import LiveTap
 from coreto.projects.tap.message import UNOWNED
 from coreto.projects.tap.processes import OpenSocket, Process, Processes
+from coreto.projects.tap.survey.sharing import SharedAddresses
+from coreto.projects.tap.wire.network import Flow
 from tests.projects.tap.group import ADDRESSES, SERVERS, Group
 from tests.projects.tap.systems import HERE, moved
 from tests.support.captures import BEGAN, System, pcap, tapped
@@ -157,6 +160,54 @@ def test_killed_follower_is_down_at_once_and_comes_back_as_the_same_program(watc
     assert [line for line in watching.lines if "s3" in line] == [gone, f"No longer true: {gone}"]
 
 
+class DealerGroup(Group):
+    """The servers have DEALER sockets, and introduce themselves to the broker. All have registered before that."""
+
+    def start(self, name):
+        if not self.ranks:
+            self.ranks = {server: rank for rank, server in enumerate(SERVERS, 1)}
+            for server in SERVERS:
+                self.ask_reference(server, "rank")
+        return super().start(name)
+
+    def _open(self, name, socket, peer, peer_socket, port):
+        if socket != "REP":
+            return super()._open(name, socket, peer, peer_socket, port)
+        near, far = super()._open(name, "DEALER", peer, "ROUTER", port)
+        near.send(b"", self._pack(name, op="ready", server_id=name))
+        return near, far
+
+
+def test_servers_that_start_together_are_named_by_what_they_tell_the_broker(watch):
+    group = DealerGroup()
+    watching = watch(group, Computer(group, has_names=False)).follow(group, 1)
+    (ranks,) = (row.cells for row in watching.live.tap.summary().table.rows if row.name == "rank")
+    assert {name: cell and cell.value for name, cell in ranks.items()} == group.ranks
+
+
+def test_server_that_returns_to_an_idle_system_is_not_called_gone(watch):
+    group = Group()
+    computer = Computer(group, has_names=False)
+    watching = watch(group, computer).follow(group, 10)
+    computer.kill("s3")
+    watching.follow(group.kill("s3"), 0).idle(20)
+    group.wire.wait(20)
+    watching.follow(group.connect("s3"), 0).follow(group.register("s3"), 4)
+    assert (watching.programs(), [event for event in watching.of(Found) if "s3" in event.names]) == (PROGRAMS, [])
+
+
+def test_finding_is_withdrawn_although_the_traffic_pauses_just_after_the_return(watch):
+    group = Group()
+    computer = Computer(group)
+    watching = watch(group, computer).follow(group, 10)
+    computer.kill("s3")
+    watching.follow(group.kill("s3"), 8)
+    group.wire.wait(1)
+    group.request("ana", "s1", op="list_rooms")
+    watching.follow(group, 0).follow(group.start("s3"), 0).idle(3)
+    assert [(event.finding, event.on) for event in watching.of(Found)] == [("gone", True), ("gone", False)]
+
+
 def test_process_without_any_connection_is_down_although_no_packet_follows(watch):
     group = Group()
     computer = Computer(group)
@@ -254,3 +305,35 @@ def test_operating_system_names_the_process_at_each_end_and_reports_its_end():
             child.communicate(b"\n")
             connection.close()
     wait_until(lambda: processes.poll(7.0) or processes.end_times == {owner: 7.0}, "the end of the process")
+
+
+def test_listener_at_another_loopback_address_is_found_after_its_connection_has_closed():
+    listening_end, closed_end = ("127.0.1.1", 6001), (HERE, 40_000)
+
+    class Debian(Processes):
+        def open_sockets(self):
+            return iter([OpenSocket(listening_end, None, 7), OpenSocket(closed_end, listening_end, None)])
+
+        def describe(self, pid):
+            return Process(pid, 0.0, ("python", "server.py"))
+
+    assert Debian().owner(listening_end, closed_end, 1.0, listens=True).pid == 7
+
+
+def test_attempt_to_reach_another_loopback_address_causes_no_survey():
+    sharing = SharedAddresses()
+    sharing.on_attempt(Flow(socket.inet_aton(HERE), 40_000, socket.inet_aton("127.0.1.1"), 6001))
+    assert ("127.0.1.1" in sharing.candidates(()), sharing.candidates(LOOPBACK)) == (True, {})
+
+
+def test_socket_that_registers_is_no_client_before_the_broker_is_known(watch):
+    group = Group()
+    group.wire.packets.clear()
+    for name in SERVERS:
+        group.ask_reference(name, "rank")
+    for name in SERVERS:
+        group.ask(name, "s2" if name == "s1" else "s1", {"op": "state", "name": name}, {"ok": True})
+    computer = Computer(group, has_names=False)
+    computer.local_addresses.add(HERE)
+    hosts = watch(group, computer).follow(group, 0).live.tap._hosts.all
+    assert {host.role for host in hosts if host.is_socket} == {"unknown"}

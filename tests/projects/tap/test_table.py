@@ -161,6 +161,18 @@ def test_restarted_server_that_never_catches_up_lacks_what_it_missed():
     assert [(finding.code, finding.count) for finding in summary.findings] == [("not_copied", group.missed["s3"])]
 
 
+def test_missing_messages_stay_reported_when_a_slow_copy_lengthens_the_time_to_settle():
+    group = Group(requests_per_second=2).work(3)
+    group.mistakes.add("no catching up")
+    group.kill("s2").work(2).start("s2").work(20).kill("s3").work(2).start("s3").work(4)
+    group.unsubscribe("s1", b"replica")
+    group.request("ana", "s2", op="publish", room="geral", text="uma cópia lenta")
+    group.subscribe("s1", b"replica")
+    group.work(13).ask("s2", "s1", {"op": "snapshot", "texts": ["uma cópia lenta"]}, {"status": "ok"})
+    findings = summary_of(group.work(3)).findings
+    assert [finding.names for finding in findings if finding.code == "not_copied"] == [("s2",), ("s3",)]
+
+
 def test_dead_server_that_stays_listed_is_reported_after_the_longest_usual_timeout():
     group = Group(requests_per_second=2).work(3).kill("s3")
     group.mistakes.add("no expiry")

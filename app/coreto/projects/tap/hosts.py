@@ -510,8 +510,10 @@ class _RoleInference:
     def _as_client(self, host: Host) -> RoleGuess:
         """The last rule: a host that only asks, or only subscribes, is a client. Any other is unknown."""
         is_doubtful = (host.is_socket and _has_socket(host, "DEALER")) or _has_socket(host, UNKNOWN_SOCKET)
-        # Behind a broker, a loose socket that asks a server is likely to be that of another server.
-        is_inner = host.is_socket and any(role == "broker" for role, _reason in self.guesses.values())
+        # A loose socket that asks a server is likely to be another server's if there is a broker, or if it registers.
+        has_broker = any(role == "broker" for role, _reason in self.guesses.values())
+        registers = _asks_for_rank(host) and any(self._role(peer) == "reference" for peer in _request_targets(host))
+        is_inner = host.is_socket and (has_broker or registers)
         serving_roles = ("broker",) if is_inner else ("broker", "server")
         if not (is_doubtful or _has_socket(host, *_REPLYING)) and any(
             self._role(peer) in serving_roles for peer in _request_targets(host)

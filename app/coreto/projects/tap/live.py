@@ -66,6 +66,7 @@ class LiveTap:
         self._outline: set[Hashable] = set()
         self._state = ""
         self._has_read = False
+        self._caught_up_to = 0.0
         self._fed_until = self._last_data_at = self._next_loss_notice_at = 0.0
         self._reported_gaps = 0
         self._waiting_seconds = WAITING_SECONDS
@@ -87,6 +88,9 @@ class LiveTap:
             self._last_data_at = now
             self.clock_offset = self.tap.packet_time - now
             self.tap.tick(self.tap.packet_time)
+        elif packet_time != self._caught_up_to and now - self._last_data_at >= CAPTURE_LAG_SECONDS:
+            self._caught_up_to = packet_time
+            self.tap.catch_up()
         self._study_if_due(now)
         self.tap.end_processes(now - waited - CAPTURE_LAG_SECONDS)
         self._report_state(now, waited)

@@ -7,7 +7,8 @@ The evidence, strongest first:
 3. The socket's first message has the name of a server or a client.
 
 Any other socket is loose. A name is tied to a process by a port that its message mentions, by the process's command
-line, or by a Lamport clock that it keeps continuing. Until then, a server's name is a loose host too.
+line, by the name that the process gives the broker, or by a Lamport clock that it keeps continuing. Until then, a
+server's name is a loose host too.
 """
 
 from __future__ import annotations
@@ -219,6 +220,9 @@ class Owners:
             return host
         asked_hosts = {link.peer for link in part.links}
         servers = [host for host in self._nameless() if host.role == "server" and host not in asked_hosts]
+        introduced_servers = [host for host in self._current if not host.is_down and _has_told_broker(host, name)]
+        if len(introduced_servers) == 1:
+            return introduced_servers[0]
         if len(servers) == len(self.unregistered) == 1:
             return servers[0]
         votes = self._votes[part]
@@ -261,6 +265,15 @@ def _is_request_word(word: str) -> bool:
 def _has_word(process: Process, word: str) -> bool:
     """Whether an argument is this word, or ends with it, as `--name=s1` does."""
     return any(argument.rpartition("=")[2] == word for argument in process.command[1:])
+
+
+def _has_told_broker(host: Host, name: str) -> bool:
+    """Whether a program began its connection to the broker with this name as its own, and not as a user's. Its role
+    says nothing: until it gets a request, a server with a DEALER socket looks like a client."""
+    fields = [field for peer, words in host.first_words.items() if peer.role == "broker" for field in words]
+    if any(says("login", word) for _key, word in fields):
+        return False
+    return any(word == name and is_own_name(key) for key, word in fields)
 
 
 def _label(process: Process) -> str:

@@ -91,7 +91,10 @@ class Processes:
             return None
         self._refresh()
         # A closed connection stays in the table for a while, without a process, and usually at only one of its ends.
-        if (local, remote) in self._pids or (local[0] == remote[0] and (remote, local) in self._pids):
+        if (local, remote) in self._pids or (remote, local) in self._pids:
+            self.local_addresses.add(local[0])
+        # The ends may have different addresses: on Debian, the computer's name resolves to 127.0.1.1.
+        if remote[0] in self.local_addresses:
             self.local_addresses.add(local[0])
         process = self._process(self._pids.get((local, remote)))
         return process or (self.listener(local) if listens else None)

@@ -163,6 +163,11 @@ class Tap:
         if not self._is_over:
             self._check(now)
 
+    def catch_up(self) -> None:
+        """Run the checks that wait for their turn. If the traffic has paused, that turn would not come."""
+        if not self._is_over:
+            self._check(self.packet_time, is_thorough=True)
+
     def started(self, name: str, time: float) -> None:
         """Note the start of a container."""
         host = self._hosts.by_name(name)
@@ -225,7 +230,7 @@ class Tap:
                 packets.finish()
             self._conversations.finish()
             self._is_over = True
-            self._check(max(self._now, self._network.now))
+            self._check(max(self._now, self._network.now), is_thorough=True)
 
     # Output.
 
@@ -426,7 +431,7 @@ class Tap:
     def _packet_time(self) -> float:
         return self._connections.now
 
-    def _check(self, now: float) -> None:
+    def _check(self, now: float, *, is_thorough: bool = False) -> None:
         """Bring the inferences up to date, and let the watchers look for what has not happened by `now`."""
         self._last_check_at = now
         self._now = max(self._now, now)
@@ -444,8 +449,10 @@ class Tap:
             self._conversations.open_requests.values(),
             self._connections.unanswered.values(),
             is_over=self._is_over,
+            is_thorough=is_thorough,
         )
-        self._compare_table(now)
+        if is_thorough or abs(now - self._compared_at) >= TABLE_SECONDS:
+            self._compare_table(now)
         self._findings.report()
         self._departures.check(now)
         if self._journal:
@@ -461,7 +468,7 @@ class Tap:
         self._table.start_again()
 
     def _compare_table(self, now: float) -> None:
-        if self._is_preview or (abs(now - self._compared_at) < TABLE_SECONDS and not self._is_over):
+        if self._is_preview:
             return
         self._compared_at = now
         self._table.compare(self._watchers.running_until(now))

@@ -157,12 +157,14 @@ class Watchers:
         unanswered_streams: Iterable[Stream],
         *,
         is_over: bool,
+        is_thorough: bool,
     ) -> None:
-        """`open_requests` have no reply yet; `unanswered_streams` are connections whose SYN has no answer."""
+        """`open_requests` have no reply yet; `unanswered_streams` are connections whose SYN has no answer. Unless
+        `is_thorough`, the slow checks wait for their turn."""
         running_until = self.running_until(now)
         self.requesting.check(running_until, open_requests, is_over=is_over)
         self.coordinators.check(running_until, is_over=is_over)
-        if is_over or abs(now - self._last_slow_check_at) >= SLOW_CHECK_SECONDS:
+        if is_thorough or abs(now - self._last_slow_check_at) >= SLOW_CHECK_SECONDS:
             self._last_slow_check_at = now
             self._check_heartbeats(running_until)
             self.connecting.check(now, unanswered_streams)

@@ -60,7 +60,11 @@ class SharedAddresses:
         """Return each address that programs may share, with the address that identifies its machine. The programs at
         `known_addresses` need no survey."""
         machines = {address: address for address in self._with_parallel_connections} | self._surely_shared()
-        return {address: machine for address, machine in machines.items() if address not in known_addresses}
+        return {
+            address: machine
+            for address, machine in machines.items()
+            if address not in known_addresses and machine not in known_addresses
+        }
 
     def survey(
         self,

@@ -129,7 +129,7 @@ class ProgramTable:
             self._update_findings(row, comparison)
 
     def _update_findings(self, row: TableRow, comparison: Comparison) -> None:
-        """A finding stands until its programs agree, or a newer one replaces it. An exit disproves nothing."""
+        """A finding stands until its programs agree, or a newer one names one of them. An exit disproves nothing."""
         keys = {case.key for case in comparison.cases}
         for key in self._findings.keys_of(row.code):
             if key not in keys and self._is_settled(key, comparison):
@@ -140,7 +140,8 @@ class ProgramTable:
     def _is_settled(self, key: Key, comparison: Comparison) -> bool:
         if any(map(self._has_left, key.hosts)):
             return False
-        return bool(comparison.cases) or comparison.differing.isdisjoint(key.hosts)
+        is_replaced = any(host in key.hosts for case in comparison.cases for host in case.key.hosts)
+        return is_replaced or comparison.differing.isdisjoint(key.hosts)
 
     def table(self) -> Table:
         columns = self._columns()
