@@ -314,3 +314,23 @@ def test_broker_does_not_retry_a_failed_send_once_the_request_is_answered():
     broker.copies()
     broker.unsent("a")
     assert (broker.copies(), broker.take_reply_codes()) == ([], [("x", "ok")])
+
+
+def test_linear_read_goes_to_the_successor_of_a_hanging_coordinator_even_after_its_last_copy():
+    broker = opened_broker("s1", "s2", "s3")
+    broker.request(request("users", level="linear"))
+    ((_hanging, number),) = broker.copies()
+    refusals = 0
+    for _step in range(18):
+        broker.ready("s2")
+        broker.ready("s3")
+        broker.wait(0.1)
+        for link, _number in broker.copies():
+            broker.answer(link, number, "no_coordinator")
+            refusals += 1
+    assert (refusals, broker.take_reply_codes()) == (DEFAULTS.copies_max - 1, [])
+    for _heartbeat in range(2):
+        broker.ready("s2", leads=True, counter=2)
+    assert broker.copies() == [("s2", number)]
+    broker.answer("s2", number, "ok")
+    assert broker.take_reply_codes() == [("x", "ok")]

@@ -161,7 +161,11 @@ class Dispatch:
             if server.link != link:
                 self._lose_server(server.link, "reconnected", now)
         previous = self._servers.by_link.get(link)
+        previous_coordinator = self._servers.coordinator
         self._servers.on_heartbeat(link, message, self._session.max_index_returned, now)
+        coordinator = self._servers.coordinator
+        if coordinator is not None and (previous_coordinator is None or previous_coordinator.link != coordinator.link):
+            self._send_linear_reads(coordinator, now)
         if message.sent_at is not None:
             self._send_to_server(link, Echo(sent_at=message.sent_at))
         if previous is not None and previous.ready.incarnation != message.incarnation:
@@ -362,6 +366,17 @@ class Dispatch:
                 )
                 self._outgoing[server.link, server.ready.incarnation].append(trial)
 
+    def _send_linear_reads(self, coordinator: ConnectedServer, now: float) -> None:
+        """Give a new coordinator the linear reads that are waiting, even beyond `copies_max`. If its predecessor hangs,
+        the followers may have refused all other copies, and a read would wait for that server until its time limit."""
+        for request in self._reads.values():
+            if not _is_linear_read(request.incoming):
+                continue
+            if any(copy.link == coordinator.link and copy.is_in_flight for copy in request.copies):
+                continue
+            self._unsent[request.number] = request
+            self._send_copy(request, coordinator, now)
+
     def _may_send_another_copy(self, request: UnansweredRequest, now: float) -> bool:
         seconds_left = request.deadline - now
         return len(request.copies) < self._settings.copies_max and seconds_left >= self._settings.copy_left_min
@@ -483,8 +498,7 @@ class Dispatch:
     def _saves_last_copy(self, request: UnansweredRequest, now: float) -> bool:
         """Whether the last copy of a linear read waits for its timer. While the coordinator changes, servers hold a
         write, but refuse such a read at once. A handover of a few milliseconds would use up all its copies."""
-        is_linear_read = request.incoming.level == "linear" and request.incoming.service in READS
-        if not is_linear_read or request.refusal_code != "no_coordinator":
+        if not _is_linear_read(request.incoming) or request.refusal_code != "no_coordinator":
             return False
         is_last_copy = len(request.copies) == self._settings.copies_max - 1
         has_timer = self._next_timer(request, now) < request.deadline
@@ -629,6 +643,10 @@ class Dispatch:
 
 def _is_session_read(incoming: Incoming) -> bool:
     return incoming.level == "session" and incoming.service in READS
+
+
+def _is_linear_read(incoming: Incoming) -> bool:
+    return incoming.level == "linear" and incoming.service in READS
 
 
 def _needs_no_coordinator(incoming: Incoming) -> bool:
