@@ -186,7 +186,7 @@ def test_messages_are_not_delivered_after_unsubscribing_from_their_topic(world):
 
 
 def test_readers_at_the_same_position_share_one_request_for_the_next_message(world, monkeypatch):
-    monkeypatch.setattr("coreto.core.client.inbox.FETCH_PACE", 0.0)
+    monkeypatch.setattr("coreto.core.client.fetch_schedule.FETCH_PACE", 0.0)
     readers = [world.inbox.new_reader() for _ in range(3)]
     for reader in readers:
         world.inbox.follow("geral", direct=False, after=0, reader=reader)

@@ -14,13 +14,13 @@ import zmq
 from coreto.client import ClosedError, TimedOutError, subscription_driver
 from coreto.client.connections import ConnectionConfig
 from coreto.client.directory import Directory
-from coreto.client.fetch_plan import REMOTE_STALENESS, Call, SubscriptionState
 from coreto.client.name_codes import Codes
 from coreto.client.socket_guard import SocketGuard
 from coreto.client.subscription import Subscription
 from coreto.client.subscription_driver import ReadOutcome, SubscriptionDriver
-from coreto.client.topic_reader import Cursor
-from coreto.core.client.inbox import FETCH_PACE
+from coreto.client.subscription_state import SubscriptionState
+from coreto.core.client.fetch import Fetch, Poll
+from coreto.core.client.fetch_schedule import FETCH_PACE, REMOTE_STALENESS
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
 from coreto.net.cancellation import CancelToken, run_cancellable
@@ -33,7 +33,7 @@ ANY_PORT = "tcp://127.0.0.1:*"
 
 
 def state_of(*topics):
-    return SubscriptionState([Cursor(topic, False, 0, 0) for topic in topics], cluster="", index=0)
+    return SubscriptionState([Fetch(topic, False, 0, 0) for topic in topics], cluster="", index=0)
 
 
 def driver_of(context, state, address=BROKER, **roles):
@@ -66,8 +66,8 @@ def test_fetches_from_remote_old_version_servers_are_throttled(context, broker):
         start = time.monotonic()
         later = start + FETCH_PACE
         assert [fetched_at(now) for now in (start, start, later, later)] == [["one"], [], ["two"], []]
-        assert driver.is_complete(Call(start + 1.9 * REMOTE_STALENESS, 2))
-        assert not driver.is_complete(Call(start + 2.1 * REMOTE_STALENESS, 2))
+        assert driver.is_complete(Poll(start + 1.9 * REMOTE_STALENESS, 2))
+        assert not driver.is_complete(Poll(start + 2.1 * REMOTE_STALENESS, 2))
 
 
 def test_remote_loopback_proxy_address_is_replaced_by_the_brokers_host(context, monkeypatch):
@@ -87,7 +87,7 @@ def test_subscription_does_not_fetch_while_unread_messages_are_buffered(context,
     state = state_of("one")
     state.unread.append("message")
     with driver_of(context, state) as driver:
-        assert driver.read(Call(0.0, 0), timeout_at=0.0) is ReadOutcome.GO_ON
+        assert driver.read(Poll(0.0, 0), timeout_at=0.0) is ReadOutcome.GO_ON
         assert answer_fetches(broker) == []
 
 

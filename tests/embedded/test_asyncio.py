@@ -55,7 +55,7 @@ async def until(condition):
 @pytest.fixture
 def without_polls(local, ana, monkeypatch):
     """A client whose waits end only by a socket."""
-    monkeypatch.setattr("coreto.client.subscription_driver.POLL_INTERVAL", 1e12)
+    monkeypatch.setattr("coreto.core.client.fetch_schedule.POLL_INTERVAL", 1e12)
     monkeypatch.setattr("coreto.client.subscription_driver.TAIL_POLL", 1e12)
     with Client(local.broker, settings=Settings(tail_poll=1e12)) as client:
         yield client

@@ -173,7 +173,7 @@ class Programs(RuleBasedStateMachine):
 
 @pytest.mark.filterwarnings("ignore::ResourceWarning")  # pyzmq's, for a socket that was being opened
 def test_every_subscriber_receives_the_full_history_under_random_api_usage(local, monkeypatch, patient_polls):
-    monkeypatch.setattr("coreto.core.client.inbox.HISTORY_ROWS_MAX", 3)
+    monkeypatch.setattr("coreto.core.client.fetch.HISTORY_ROWS_MAX", 3)
     monkeypatch.setattr("coreto.client.subscription_driver.HINTS_MAX", 6)
     limits = settings(max_examples=repetitions(3), stateful_step_count=25, phases=[Phase.generate])
     run_state_machine_as_test(lambda: Programs(local), settings=limits)

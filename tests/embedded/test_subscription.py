@@ -25,7 +25,7 @@ def idle(messages, seconds=0.05):
 
 
 def test_subscription_discovers_the_proxy_and_receives_messages_without_polling(local, room, monkeypatch):
-    monkeypatch.setattr("coreto.client.subscription_driver.POLL_INTERVAL", 1e12)
+    monkeypatch.setattr("coreto.core.client.fetch_schedule.POLL_INTERVAL", 1e12)
     monkeypatch.setattr("coreto.client.subscription_driver.TAIL_POLL", 1e12)
     with Client(local.broker, settings=Settings(tail_poll=1e12)) as client:
         messages, got = client.subscribe(channel=f" {room} "), []
@@ -102,7 +102,7 @@ def test_multi_channel_subscription_honours_start_positions_and_survives_a_chann
 
 
 def test_many_channels_need_no_more_requests_than_one(ana, room, monkeypatch, patient_polls):
-    monkeypatch.setattr("coreto.client.subscription_driver.POLL_INTERVAL", 1e12)
+    monkeypatch.setattr("coreto.core.client.fetch_schedule.POLL_INTERVAL", 1e12)
     monkeypatch.setattr("coreto.client.subscription_driver.TAIL_POLL", 1e12)
     channels = [ana.create_channel(f"{room}-{number}", "ana")["channel"] for number in range(20)]
     for channel in channels:
@@ -132,7 +132,7 @@ def test_channels_that_swap_their_names_are_both_followed(ana, room, patient_pol
 
 
 def test_slow_reader_fetches_only_one_page_ahead(ana, room, monkeypatch):
-    monkeypatch.setattr("coreto.core.client.inbox.HISTORY_ROWS_MAX", 3)
+    monkeypatch.setattr("coreto.core.client.fetch.HISTORY_ROWS_MAX", 3)
     monkeypatch.setattr("coreto.client.subscription_driver.HINTS_MAX", 4)
     messages = ana.subscribe(channel=room)
     idle(messages)

@@ -3,7 +3,7 @@
 The names exported here are the public API (docs/en/python.md). The modules fall into three groups:
 
 - Requests: `client`, which uses `session_driver` for retries, `connections` for sockets, and `directory` for addresses.
-- Threadless subscriptions for user code: `subscription`, `subscription_driver`, `fetch_plan`, `topic_reader`.
+- Threadless subscriptions for user code: `subscription`, `subscription_driver`, `subscription_state`.
 - Coreto's own REPL, web interface and commands: `chat` combines several clients with `inbox`, a thread for
   subscriptions, and with cluster queries (`cluster_checker`, `membership`, `admin`, `clocks`).
 """

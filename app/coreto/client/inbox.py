@@ -1,7 +1,7 @@
 """A thread that subscribes to topics, puts their messages in order, and fetches missing ones from the history.
 
 The prompt and the web interface get their messages from it, through `NetworkChat`. Users' programs use a `Subscription`
-instead, which has no thread.
+instead, which drives the same state machine without a thread.
 
 Several clients in one process (for example one per browser tab) can share the thread. Each client is a *reader* with
 its own topics and messages.
@@ -28,7 +28,8 @@ from coreto.client.connections import NO_ROUTING_ID, Connection, ConnectionConfi
 from coreto.client.directory import Directory, log_warning
 from coreto.client.name_codes import Codes
 from coreto.client.proxy_connection import ProxyConnection
-from coreto.core.client.inbox import LATEST, ChannelChange, Fetch, Inbox
+from coreto.core.client.fetch import LATEST, Fetch, HistoryRequest
+from coreto.core.client.inbox import ChannelChange, Inbox
 from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS
 from coreto.net.sockets import Context, Socket
@@ -98,6 +99,10 @@ class _Reader:
         return len(self.received) >= RECEIVED_MAX
 
 
+type _Askers = list[tuple[_Reader, HistoryRequest]]
+"""Readers that ask for the same, each with its own request. Only one of these is sent."""
+
+
 class InboxWorker(Worker):
     """Subscribes to topics; `received` returns their messages. `reader` is an id from `new_reader`, or 0 if there is
     only one reader."""
@@ -125,8 +130,8 @@ class InboxWorker(Worker):
         self._subscribers: defaultdict[str, list[_Reader]] = defaultdict(list)
         """The readers that have subscribed to each topic."""
         self._lamport = Lamport()
-        self._pending_fetches: dict[bytes, tuple[Fetch, list[_Reader]]] = {}
-        """Each unanswered fetch and the readers that wait for it, by its token: a number that the reply repeats."""
+        self._pending_fetches: dict[bytes, _Askers] = {}
+        """The readers that wait for each unanswered fetch, by its token: a number that the reply repeats."""
         self._fetch_count = 0
         self._connections: list[Connections] = []
         """One for each `READERS_PER_CONNECTION` readers. The fetches of all readers use them in turn."""
@@ -223,7 +228,7 @@ class InboxWorker(Worker):
         reader.codes = self._new_reader_codes.pop(command.reader, reader.codes)
         if command.follow:
             reader.inbox.on_proxy(time.monotonic(), is_up=self._has_proxy)
-            reader.inbox.follow(command.topic, direct=command.direct, now=time.monotonic(), after=command.after)
+            reader.inbox.follow(command.topic, direct=command.direct, after=command.after)
         elif command.was_removed:
             reader.inbox.leave_removed(command.topic)
         elif command.topic:
@@ -251,7 +256,7 @@ class InboxWorker(Worker):
 
     def turn(self, ready: set[Socket], now: float) -> None:
         for frames in self._proxy.receive(DRAIN_MAX):
-            self._on_publication(frames, now)
+            self._on_publication(frames)
         self._check_proxy(now)
         self._poll_connections(ready, now)
         self._deliver_and_fetch(now)
@@ -259,27 +264,24 @@ class InboxWorker(Worker):
     def _deliver_and_fetch(self, now: float) -> None:
         """Move the new messages of each inbox to its reader's queue, and send the fetches that the inboxes want."""
         # Readers share a request only if they have the same code: the reply may hold private messages.
-        fetches: defaultdict[tuple[Fetch, str], list[_Reader]] = defaultdict(list)
+        fetches: defaultdict[tuple[Fetch, bool, str], _Askers] = defaultdict(list)
         for reader_id, reader in self._readers.items():
             if reader.dropped and not reader.is_full:
                 log_warning(_("Messages skipped because they were read too slowly: {count}.", count=reader.dropped))
                 reader.dropped = 0
             if now < reader.due_at:
                 continue
-            due_at = reader.inbox.deadline()
-            if now >= due_at:
-                reader.inbox.tick(now)
-                due_at = reader.inbox.deadline()
             if arrivals := reader.inbox.take():
                 reader.received.extend(map(_as_received, arrivals))
                 if wake := self.on_arrival.get(reader_id):
                     wake()
-            for fetch in reader.inbox.fetches():
+            for request in reader.inbox.due_requests(now):
+                (fetch,) = request.fetches
                 if not reader.is_full:  # the inbox repeats an unanswered fetch
-                    fetches[fetch, reader.codes.of(fetch.topic)].append(reader)
-            reader.due_at = due_at
-        for (fetch, _code), readers in fetches.items():
-            self._send_fetch(fetch, readers, now)
+                    fetches[fetch, request.is_linear, reader.codes.of(fetch.topic)].append((reader, request))
+            reader.due_at = reader.inbox.deadline()
+        for askers in fetches.values():
+            self._send_fetch(askers, now)
 
     def deadline(self, now: float) -> float:
         deadlines = [reader.due_at for reader in self._readers.values()]
@@ -324,7 +326,7 @@ class InboxWorker(Worker):
         self._connections.append(connections)
         connections.open(now)
 
-    def _on_publication(self, frames: list[bytes], now: float) -> None:
+    def _on_publication(self, frames: list[bytes]) -> None:
         try:
             publication = read_publication(*topic_and_body(frames))
         except UndecodableError:
@@ -337,40 +339,42 @@ class InboxWorker(Worker):
             if reader.is_full and not is_in_history:
                 reader.dropped += 1
             else:
-                reader.inbox.on_publication(publication, now)
+                reader.inbox.on_publication(publication)
 
-    def _send_fetch(self, fetch: Fetch, readers: list[_Reader], now: float) -> None:
+    def _send_fetch(self, askers: _Askers, now: float) -> None:
         self._fetch_count += 1
         token = str(self._fetch_count).encode()
-        self._pending_fetches[token] = fetch, readers
+        self._pending_fetches[token] = askers
         if len(self._pending_fetches) > PENDING_FETCHES_MAX:
             oldest_token = next(iter(self._pending_fetches))
             del self._pending_fetches[oldest_token]
         usable_connections = [connections for connections in self._connections if connections.can_send]
         if not usable_connections:
             return  # the inboxes ask again when there is an endpoint
-        query = readers[0].codes.added_to("history", fetch.query())
+        reader, request = askers[0]
+        query = reader.codes.added_to("history", request.query())
         connections = usable_connections[self._fetch_count % len(usable_connections)]  # round robin
         connections.send(token, "history", query, now)
 
     def _on_history(self, reply: Reply, now: float) -> None:
         """Pass a page of history to the state machines. Errors are ignored, because the state machines retry their
         requests."""
-        pending = self._pending_fetches.pop(reply.token, None)
-        if pending is None:
+        askers = self._pending_fetches.pop(reply.token, None)
+        if askers is None:
             return
-        fetch, readers = pending
+        _reader, sent_request = askers[0]
+        (fetch,) = sent_request.fetches
         try:
             page = read_history_page(fetch.topic, reply.data, direct=fetch.direct)
         except UndecodableError:
             return
-        for reader in readers:
-            reader.inbox.on_history(fetch, page, now)
+        for reader, request in askers:
+            reader.inbox.on_reply(request, page, now)
             if page.renamed:
                 self._update_subscriptions(reader)
-        for reader in set(self._subscribers.get(fetch.topic, ())).difference(readers):
+        for reader in set(self._subscribers.get(fetch.topic, ())).difference(reader for reader, _request in askers):
             if not reader.is_full:
-                reader.inbox.on_shared_history(fetch, page, now)
+                reader.inbox.on_shared_reply(sent_request, page)
 
 
 def _as_received(item: Publication | ChannelChange) -> Received | ChannelChange:

@@ -9,7 +9,7 @@ place, saying, for example, that the teacher has hidden it. A note has a `rule`,
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from string import Formatter
 from typing import Any
 
@@ -21,7 +21,7 @@ from coreto.client.errors import (
     UnreachableError,
     UnsupportedError,
 )
-from coreto.core.client.inbox import Fetch
+from coreto.core.client.fetch import Fetch
 from coreto.net.own_address import host_of
 from coreto.net.security import is_network_address
 from coreto.texts import SENTENCES, _
@@ -105,30 +105,6 @@ def read_page(address: str, fetch: Fetch, data: dict[str, Any]) -> HistoryPage:
         return read_history_page(fetch.topic, data | {"messages": rows}, direct=fetch.direct)
     except (UndecodableError, AttributeError, KeyError, TypeError, RecursionError) as error:
         raise invalid_history(address, error) from None
-
-
-def read_other_pages(address: str, fetches: Sequence[Fetch], data: dict[str, Any]) -> list[HistoryPage | None] | None:
-    """Parse the further pages of a history. A request can ask about further channels (`fetches`) in its field `others`.
-
-    Return None if the server has ignored that field. Otherwise return an item for each of those channels:
-
-    - None, if the channel has no news;
-    - its page;
-    - an empty page with `more`, if the server has refused it. The caller then asks about that channel again, and gets
-      the reason when it is the first of a request.
-    """
-    rows = data.get("others")
-    if not isinstance(rows, list) or len(rows) != len(fetches):
-        return None
-    pages: list[HistoryPage | None] = []
-    for fetch, row in zip(fetches, rows, strict=True):
-        if row is None:
-            pages.append(None)
-        elif isinstance(row, dict) and "messages" in row:
-            pages.append(read_page(address, fetch, row))
-        else:
-            pages.append(HistoryPage((), more=True, created=fetch.created))
-    return pages
 
 
 def invalid_history(address: str, error: Exception) -> ProtocolError:

@@ -17,9 +17,10 @@ from typing import TYPE_CHECKING, Self
 
 from coreto.client import arguments
 from coreto.client.errors import ClosedError, TimedOutError
-from coreto.client.fetch_plan import Call, SubscriptionState
 from coreto.client.socket_guard import InUseError, SharedContext, SocketGuard
 from coreto.client.subscription_driver import ReadOutcome, SubscriptionDriver
+from coreto.client.subscription_state import SubscriptionState
+from coreto.core.client.fetch import Poll
 from coreto.net import cancellation
 from coreto.net.cancellation import CHECK_SECONDS
 from coreto.net.sockets import Context
@@ -42,14 +43,14 @@ class Subscription:
     def __init__(
         self,
         client: object,
-        cursor: SubscriptionState,
+        state: SubscriptionState,
         context: Context | None,
         open_reader: Callable[[Context], SubscriptionDriver],
     ) -> None:
-        """`cursor`: the unread messages, and the position in each topic. `open_reader` makes a new driver for them."""
+        """`state`: the unread messages, and the position in each topic. `open_reader` makes a new driver for them."""
         self._client = client
         """Only keeps the client from being garbage collected, and with it the `LocalCluster` that it may belong to."""
-        self._state = cursor
+        self._state = state
         self._guard = SocketGuard(self, context, open_reader)
         self._waiting_tasks: set[AsyncWait] = set()
         self._must_yield = False
@@ -63,7 +64,7 @@ class Subscription:
         seconds = math.inf if timeout is None else arguments.seconds("timeout", timeout)
         # When this call began, and the latest fetch before it. At a timeout, the driver uses this to check that it has
         # missed no earlier message.
-        call = Call(time.monotonic(), self._state.fetch_count)
+        call = Poll(time.monotonic(), self._state.request_count)
         while not self._guard.is_closed:
             try:
                 return self._state.unread.popleft()
@@ -122,7 +123,7 @@ class Subscription:
 
     # Reading with blocking calls.
 
-    def _fetch(self, call: Call, seconds: float) -> None:
+    def _fetch(self, call: Poll, seconds: float) -> None:
         """Return when there is an unread message, or the subscription is closed. Raise `TimedOutError` if `seconds`
         have passed since the call began."""
         timeout_at = call.time + seconds
@@ -143,7 +144,7 @@ class Subscription:
         finally:
             self._wake_tasks()
 
-    def _read(self, driver: SubscriptionDriver, call: Call, seconds: float) -> None:
+    def _read(self, driver: SubscriptionDriver, call: Poll, seconds: float) -> None:
         outcome = driver.read(call, call.time + seconds)
         if outcome is ReadOutcome.TIME_OUT and self._must_wait:
             raise self._timeout_error(seconds, is_complete=driver.is_complete(call))

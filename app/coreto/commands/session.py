@@ -38,7 +38,7 @@ from coreto.commands.errors import ChatError, NotLoggedInError
 from coreto.commands.names.dialogue import NameDialogue
 from coreto.commands.names.saved_codes import SavedCodes
 from coreto.commands.question import Question
-from coreto.core.client.inbox import NO_HISTORY
+from coreto.core.client.fetch import NO_HISTORY
 from coreto.faults.active import FaultsInForce
 from coreto.launcher.admin.control_client import ControlClient, JournalClient, RemoteJournalClient
 from coreto.net.cancellation import is_cancelled, run_cancellable

@@ -4,17 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.core.client.inbox import (
-    CONFIRM_TRIES,
-    FETCH_PACE,
-    FETCH_TIMEOUT,
-    LATEST,
-    POLL_INTERVAL,
-    PROXY_RECONNECT_SECONDS,
-    ChannelChange,
-    Fetch,
-    Inbox,
-)
+from coreto.core.client.fetch import LATEST, Fetch, HistoryRequest, Lane
+from coreto.core.client.fetch_schedule import FETCH_PACE, FETCH_TIMEOUT, POLL_INTERVAL, PROXY_RECONNECT_SECONDS
+from coreto.core.client.inbox import ChannelChange, Inbox
 from coreto.core.settings import DEFAULTS
 from coreto.wire.publication import HistoryPage, Publication
 
@@ -33,21 +25,25 @@ def items(*seqs):
 def inbox():
     """Follows `geral`, which is empty."""
     made = Inbox(DEFAULTS)
-    made.follow("geral", direct=False, now=BEGAN, after=0)
+    made.follow("geral", direct=False, after=0)
     answer(made, now=BEGAN)
     return made
 
 
-def receive_publications(inbox, *seqs, now=NOW):
+def receive_publications(inbox, *seqs):
     for seq in seqs:
-        inbox.on_publication(item(seq), now)
+        inbox.on_publication(item(seq))
 
 
 def answer(inbox, *seqs, more=False, now=NOW):
-    """Answer the current fetch with these messages; return after which message it asked."""
-    (fetch,) = inbox.fetches()
-    inbox.on_history(fetch, HistoryPage(tuple(items(*seqs)), more), now)
-    return fetch.after
+    """Answer the request that is due with these messages; return after which message it asked."""
+    (request,) = inbox.due_requests(now)
+    inbox.on_reply(request, HistoryPage(tuple(items(*seqs)), more), now)
+    return request.fetches[0].after
+
+
+def earlier_request(fetch):
+    return HistoryRequest(1, (fetch,), BEGAN, False, Lane())
 
 
 def shown(inbox):
@@ -64,38 +60,38 @@ def test_published_message_is_delivered_only_if_it_is_also_in_the_history(inbox)
 def test_stored_message_is_delivered_instead_of_a_forged_publication_with_the_same_number(inbox):
     """protocol.md §3: XSUB is open to anybody."""
     forged = Publication("geral", False, "ana", "forged", 1, 11, "1", 0.0, 0)
-    inbox.on_publication(forged, NOW)
-    for moment in range(CONFIRM_TRIES):
-        answer(inbox, now=NOW + moment)
-        inbox.tick(NOW + moment + 1)
-    assert inbox.fetches() == []
-    later = NOW + CONFIRM_TRIES + 1
-    receive_publications(inbox, 1, now=later)
-    answer(inbox, 1, now=later)
+    inbox.on_publication(forged)
+    levels = []
+    for moment in range(4):
+        for request in inbox.due_requests(NOW + moment):
+            levels.append(request.query().get("level"))
+            inbox.on_reply(request, HistoryPage(()), NOW + moment)
+    assert levels == [None, "linear"], "a follower may lag, but the coordinator has every true message"
+    receive_publications(inbox, 1)
+    answer(inbox, 1, now=NOW + 4)
     assert [publication.message for publication in inbox.take()] == ["1"]
 
 
 def test_no_messages_are_fetched_after_a_repeated_publication(inbox):
     receive_publications(inbox, 1)
     answer(inbox, 1)
-    receive_publications(inbox, 1, 1, now=NOW + 1)
-    assert inbox.fetches() == []
+    receive_publications(inbox, 1, 1)
+    assert inbox.due_requests(NOW + 1) == []
 
 
 def test_frequent_messages_are_fetched_together(inbox):
     receive_publications(inbox, 1)
     answer(inbox, 1)
     receive_publications(inbox, 2, 3, 4)
-    assert inbox.fetches() == []
+    assert inbox.due_requests(NOW) == []
     assert inbox.deadline() == NOW + FETCH_PACE
-    inbox.tick(NOW + FETCH_PACE)
-    answer(inbox, 2, 3, 4)
+    answer(inbox, 2, 3, 4, now=NOW + FETCH_PACE)
     assert shown(inbox) == [1, 2, 3, 4]
 
 
 def test_fetches_for_all_topics_share_one_limit(inbox):
-    inbox.follow("redes", direct=False, now=NOW, after=0)
-    inbox.fetches()
+    inbox.follow("redes", direct=False, after=0)
+    inbox.due_requests(NOW)
     receive_publications(inbox, 1)
     answer(inbox, 1)
     receive_publications(inbox, 2)
@@ -104,11 +100,9 @@ def test_fetches_for_all_topics_share_one_limit(inbox):
 
 def test_unanswered_fetch_is_repeated(inbox):
     receive_publications(inbox, 3, 4, 5)
-    assert len(inbox.fetches()) == 1
-    inbox.tick(NOW + FETCH_TIMEOUT - 0.1)
-    assert inbox.fetches() == []
-    inbox.tick(NOW + FETCH_TIMEOUT)
-    assert len(inbox.fetches()) == 1
+    assert len(inbox.due_requests(NOW)) == 1
+    assert inbox.due_requests(NOW + FETCH_TIMEOUT - 0.1) == []
+    assert len(inbox.due_requests(NOW + FETCH_TIMEOUT)) == 1
 
 
 def test_long_history_is_fetched_page_by_page(inbox):
@@ -121,41 +115,39 @@ def test_long_history_is_fetched_page_by_page(inbox):
 def test_latest_messages_are_fetched_after_some_time_without_publications(inbox):
     """Scenario S26: the last message of a burst may be lost, and no later one shows the gap."""
     assert inbox.deadline() == BEGAN + DEFAULTS.tail_poll
-    inbox.tick(BEGAN + DEFAULTS.tail_poll)
-    assert answer(inbox, 1, now=NOW + 6) == 0
+    assert answer(inbox, 1, now=BEGAN + DEFAULTS.tail_poll) == 0
     assert shown(inbox) == [1]
 
 
 def test_inbox_ignores_topics_that_match_a_subscription_only_by_prefix(inbox):
     """SUB matches prefixes: `ana` also receives `anabela`."""
-    inbox.on_publication(item(1, "geral-2"), NOW)
-    assert inbox.fetches() == []
+    inbox.on_publication(item(1, "geral-2"))
+    assert inbox.due_requests(NOW) == []
     assert inbox.take() == []
 
 
 def test_publication_without_a_number_is_delivered_immediately(inbox):
     receive_publications(inbox, 0, 0)
     assert shown(inbox) == [0, 0]
-    assert inbox.fetches() == []
+    assert inbox.due_requests(NOW) == []
 
 
 def test_newly_subscribed_topic_delivers_only_later_messages():
     inbox = Inbox(DEFAULTS)
-    inbox.follow("geral", direct=False, now=NOW)
+    inbox.follow("geral", direct=False)
     receive_publications(inbox, 8)
     assert answer(inbox, 7) == LATEST
     assert inbox.take() == []
-    inbox.tick(NOW + FETCH_PACE)
-    assert answer(inbox, 8) == 7
+    assert answer(inbox, 8, now=NOW + FETCH_PACE) == 7
     assert shown(inbox) == [8]
 
 
 def test_newly_subscribed_empty_topic_delivers_its_first_message():
     inbox = Inbox(DEFAULTS)
-    inbox.follow("geral", direct=False, now=NOW)
+    inbox.follow("geral", direct=False)
     answer(inbox)
-    receive_publications(inbox, 1, now=NOW + 1)
-    answer(inbox, 1)
+    receive_publications(inbox, 1)
+    answer(inbox, 1, now=NOW + 1)
     assert shown(inbox) == [1]
 
 
@@ -163,7 +155,7 @@ def test_messages_of_an_unsubscribed_topic_are_not_delivered(inbox):
     inbox.leave("geral")
     inbox.leave("geral")
     receive_publications(inbox, 1)
-    inbox.on_history(Fetch("geral", False, 0), HistoryPage(tuple(items(1))), NOW)
+    inbox.on_reply(earlier_request(Fetch("geral", False, 0)), HistoryPage(tuple(items(1))), NOW)
     assert inbox.take() == []
     assert inbox.deadline() == float("inf")
 
@@ -187,11 +179,12 @@ class Channel:
 
     def answer(self, inbox, now=NOW):
         """Answer all fetches until there are no more, and return the delivered texts."""
-        while fetches := inbox.fetches():
-            for fetch in fetches:
+        while requests := inbox.due_requests(now):
+            for request in requests:
+                (fetch,) = request.fetches
                 after = fetch.after if fetch.after != LATEST else len(self.messages) - 1
                 page = HistoryPage(tuple(self.messages[max(after, 0) :]), False, self.index, self.created)
-                inbox.on_history(fetch, page, now)
+                inbox.on_reply(request, page, now)
         return [publication.message for publication in inbox.take()]
 
 
@@ -200,42 +193,41 @@ def test_all_messages_are_delivered_after_a_channel_was_deleted_and_created_agai
     channel, inbox = Channel(), Inbox(DEFAULTS)
     for number in range(3):
         channel.publish(f"old {number}")
-    inbox.follow("geral", direct=False, now=BEGAN)
+    inbox.follow("geral", direct=False)
     assert channel.answer(inbox, BEGAN) == []
     channel.create()
     texts = [f"new {number}" for number in range(5)]
     for text in texts:
         message = channel.publish(text)
         if heard:
-            inbox.on_publication(message, NOW)
-    inbox.tick(NOW + DEFAULTS.tail_poll)
+            inbox.on_publication(message)
     assert channel.answer(inbox, NOW + DEFAULTS.tail_poll) == texts
-    inbox.on_publication(channel.publish("last"), NOW + 20)
+    inbox.on_publication(channel.publish("last"))
     assert channel.answer(inbox, NOW + 20) == ["last"]
 
 
 def test_old_messages_are_not_repeated_if_another_channel_takes_the_name():
     channel, inbox = Channel(), Inbox(DEFAULTS)
-    inbox.follow("geral", direct=False, now=BEGAN)
+    inbox.follow("geral", direct=False)
     other = Channel()
     other.publish("written elsewhere")
     channel.index = 20
     assert channel.answer(inbox, BEGAN) == []
     other.created, other.index = 5, 30
-    inbox.on_publication(other.publish("after the renaming"), NOW)
+    inbox.on_publication(other.publish("after the renaming"))
     assert other.answer(inbox, NOW) == ["after the renaming"]
 
 
 def test_reply_from_before_the_channel_was_created_again_is_ignored():
     channel, inbox = Channel(), Inbox(DEFAULTS)
-    inbox.follow("geral", direct=False, now=BEGAN, after=0)
+    inbox.follow("geral", direct=False, after=0)
     channel.publish("old")
     assert channel.answer(inbox) == ["old"]
     late = HistoryPage(tuple(channel.messages), False, channel.index, channel.created)
     channel.create()
-    inbox.on_publication(channel.publish("new"), NOW + 1)
+    inbox.on_publication(channel.publish("new"))
     assert channel.answer(inbox, NOW + 1) == ["new"]
-    inbox.on_history(Fetch("geral", False, 0), late, NOW + 1)
+    inbox.on_reply(earlier_request(Fetch("geral", False, 0)), late, NOW + 1)
     assert channel.answer(inbox, NOW + 1) == []
 
 
@@ -256,43 +248,41 @@ steps = st.lists(
 def test_every_message_is_delivered_once_and_in_order_despite_loss_and_repetition(given_steps, page):
     """I10: a subscriber that backfills sees seq 1..n without gap or repeat."""
     inbox = Inbox(DEFAULTS)
-    inbox.follow("geral", direct=False, now=NOW, after=0)
+    inbox.follow("geral", direct=False, after=0)
     on_the_way: list[int] = []
     seen: list[int] = []
     stored, now = 0, NOW
-    asked = inbox.fetches()
+    asked = inbox.due_requests(now)
 
     def give(lag):
-        fetch = asked.pop(0)
-        known = range(fetch.after + 1, stored - lag + 1)
+        request = asked.pop(0)
+        known = range(request.fetches[0].after + 1, stored - lag + 1)
         part = items(*known)[:page]
-        inbox.on_history(fetch, HistoryPage(tuple(part), len(part) < len(known)), now)
+        inbox.on_reply(request, HistoryPage(tuple(part), len(part) < len(known)), now)
 
     for step, value in given_steps:
         if step == "publish":
             on_the_way += range(stored + 1, stored + int(value) + 1)
             stored += int(value)
         elif step == "deliver" and on_the_way:
-            receive_publications(inbox, on_the_way.pop(int(value) % len(on_the_way)), now=now)
+            receive_publications(inbox, on_the_way.pop(int(value) % len(on_the_way)))
         elif step == "repeat" and on_the_way:
-            receive_publications(inbox, on_the_way[int(value) % len(on_the_way)], now=now)
+            receive_publications(inbox, on_the_way[int(value) % len(on_the_way)])
         elif step == "lose" and on_the_way:
             on_the_way.pop(int(value) % len(on_the_way))
         elif step == "answer" and asked:
             give(int(value))
         elif step == "wait":
             now += value
-            inbox.tick(now)
-        asked += inbox.fetches()
+        asked += inbox.due_requests(now)
         seen += shown(inbox)
         assert seen == list(range(1, len(seen) + 1))
     for _ in range(stored + 10):
         now = max(now, inbox.deadline())
-        inbox.tick(now)
-        asked += inbox.fetches()
+        asked += inbox.due_requests(now)
         while asked:
             give(0)
-            asked += inbox.fetches()
+            asked += inbox.due_requests(now)
     assert seen + shown(inbox) == list(range(1, stored + 1))
 
 
@@ -305,26 +295,26 @@ class Names:
         self.texts = {1: [], 2: []}
         self.about = ""
         for name in "ab":
-            self.inbox.follow(name, direct=False, now=self.now, after=0)
+            self.inbox.follow(name, direct=False, after=0)
         assert self.settle() == []
 
     def settle(self):
         """Answer the fetches of a few polls; return what the inbox shows."""
         for _poll in range(4):
             self.now += DEFAULTS.tail_poll
-            self.inbox.tick(self.now)
-            for fetch in self.inbox.fetches():
-                self._answer(fetch)
+            for request in self.inbox.due_requests(self.now):
+                self._answer(request)
         return [x if isinstance(x, ChannelChange) else (x.topic, x.message) for x in self.inbox.take()]
 
-    def _answer(self, fetch):
+    def _answer(self, request):
+        (fetch,) = request.fetches
         created = fetch.created or next((at for at, name in self.names.items() if name == fetch.topic), 0)
         if created:
             name = self.names[created]
             texts = enumerate(self.texts[created][fetch.after :], fetch.after + 1)
             rows = tuple(Publication(fetch.topic, False, "ana", text, seq, 10 + seq, "", 0.0, 0) for seq, text in texts)
             renamed = name if name != fetch.topic else ""
-            self.inbox.on_history(fetch, HistoryPage(rows, False, 0, created, self.about, renamed, not name), self.now)
+            self.inbox.on_reply(request, HistoryPage(rows, False, 0, created, self.about, renamed, not name), self.now)
 
 
 @pytest.mark.parametrize(
@@ -355,13 +345,11 @@ def test_channel_topic_change_is_delivered_once():
 def test_history_is_polled_often_until_the_servers_reconnect_to_the_proxy(inbox):
     inbox.on_proxy(BEGAN, is_up=False)
     assert inbox.deadline() == BEGAN + POLL_INTERVAL
-    inbox.tick(NOW + 0.1)
     answer(inbox, 1, 2, now=NOW + 0.1)
     assert (shown(inbox), inbox.deadline()) == ([1, 2], NOW + POLL_INTERVAL)
     inbox.on_proxy(NOW + 0.2, is_up=True)
     asked = []
     while (now := inbox.deadline()) < NOW + DEFAULTS.tail_poll:
-        inbox.tick(now)
         answer(inbox, now=now)
         asked.append(now)
     assert PROXY_RECONNECT_SECONDS <= asked[-1] - (NOW + 0.2) <= PROXY_RECONNECT_SECONDS + POLL_INTERVAL
@@ -374,19 +362,19 @@ def test_first_connection_to_the_proxy_causes_no_extra_fetches(inbox):
 
 def test_unanswered_fetch_is_repeated_at_a_new_endpoint_at_once(inbox):
     receive_publications(inbox, 1)
-    assert inbox.fetches()
+    assert inbox.due_requests(NOW)
     inbox.on_reconnected(NOW + 0.1)
-    inbox.tick(NOW + 0.1)
-    answer(inbox, 1)
+    answer(inbox, 1, now=NOW + 0.1)
     assert shown(inbox) == [1]
 
 
 def test_first_fetch_is_repeated_as_soon_as_there_is_an_endpoint():
     inbox = Inbox(DEFAULTS)
-    inbox.follow("geral", direct=False, now=NOW, after=0)
-    lost = inbox.fetches()
+    inbox.follow("geral", direct=False, after=0)
+    (lost,) = inbox.due_requests(NOW)
     inbox.on_reconnected(NOW + 0.1)
-    assert inbox.fetches() == lost == [Fetch("geral", False, 0)]
+    (repeated,) = inbox.due_requests(NOW + 0.1)
+    assert repeated.fetches == lost.fetches == (Fetch("geral", False, 0),)
 
 
 @pytest.mark.parametrize(
@@ -401,7 +389,7 @@ def test_first_fetch_is_repeated_as_soon_as_there_is_an_endpoint():
 )
 def test_inbox_uses_a_shared_history_page_only_if_it_continues_the_same_channel(fetch, created, delivered):
     inbox = Inbox(DEFAULTS)
-    inbox.follow("geral", direct=False, now=BEGAN, after=0)
-    inbox.on_history(*inbox.fetches(), HistoryPage((), index=6, created=5), BEGAN)
-    inbox.on_shared_history(fetch, HistoryPage(tuple(items(1, 2)), index=12, created=created), NOW)
+    inbox.follow("geral", direct=False, after=0)
+    inbox.on_reply(*inbox.due_requests(BEGAN), HistoryPage((), index=6, created=5), BEGAN)
+    inbox.on_shared_reply(earlier_request(fetch), HistoryPage(tuple(items(1, 2)), index=12, created=created))
     assert [message.seq for message in inbox.take()] == delivered

@@ -362,3 +362,17 @@ def test_refused_clients_retry_with_jitter_and_backoff():
     rounds = list(zip(*map(pauses, range(100)), strict=True))
     assert [sum(waits) / 100 for waits in rounds] == pytest.approx([0.2, 0.4, 0.8, 1.6, 1.6], rel=0.1)
     assert all(max(waits) > 2 * min(waits) for waits in rounds)
+
+
+@pytest.mark.parametrize(("reply", "code"), [(OK, "ok"), (failure("no_coordinator"), "no_coordinator")])
+def test_replaced_read_is_not_sent_again_but_still_gets_a_result(session, reply, code):
+    number = session.submit("users", {}, NOW)
+    (attempt,) = session.take()
+    session.stop_retrying(number)
+    assert session.is_idle
+    session.on_answer(attempt.token, reply, NOW + 1)
+    session.on_disconnected(NOW + 1)
+    session.tick(NOW + 2)
+    assert session.take() == []
+    session.tick(NOW + DEFAULTS.client_deadline)
+    assert ended(session) == [(number, code)]

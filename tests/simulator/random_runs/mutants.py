@@ -1,12 +1,17 @@
 """The removals of rules that no script needs, and the seeds that find each mutant."""
 
+import msgspec
+
 from coreto.core.application_clock import ApplicationClock
 from coreto.core.broker import dispatch
 from coreto.core.broker.dispatch import Dispatch
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.name_requests import NameRequests
 from coreto.core.chat.protected_names import Owners
+from coreto.core.client.fetch_schedule import FetchSchedule
+from coreto.core.client.inbox import Inbox
 from coreto.core.client.session import Session
+from coreto.core.client.topic import Topic
 from coreto.core.clocks import berkeley
 from coreto.core.clocks.average import Average
 from coreto.core.clocks.clock_follower import ClockFollower
@@ -60,6 +65,10 @@ FOUND_BY = {
     "R1 no copy of what is on its way": (3, range(55, 400)),
     "R3 messages fit the link": (3, range(49, 400)),
     "M1 a new server asks again": (3, range(23, 60)),
+    "a page continues the topic": (3, range(20)),
+    "a full page is not the last": (3, range(20)),
+    "a renamed channel is followed": (3, range(20)),
+    "a poll needs a later request": (3, range(20)),
 }
 """For each rule, the number of servers and the seeds; the first seed with a violation is enough."""
 
@@ -113,6 +122,27 @@ def begin_anew(original, session, now):
         if call.was_direct and "id" in call.data:
             call.data = call.data | {"id": call.data["id"] + "'"}
     original(session, now)
+
+
+@instead("a page continues the topic", Topic, "advance")
+def deliver_the_whole_page(original, topic, messages):
+    original(topic, messages)
+    return [message for message in messages if message.index > topic.start_index]
+
+
+@instead("a full page is not the last", Inbox, "_deliver")
+def ignore_more(original, inbox, topic, request, fetch, page):
+    original(inbox, topic, request, fetch, msgspec.structs.replace(page, more=False))
+
+
+@instead("a renamed channel is followed", Inbox, "_on_page")
+def treat_a_rename_as_a_removal(original, inbox, request, fetch, page):
+    original(inbox, request, fetch, msgspec.structs.replace(page, is_removed=True) if page.renamed else page)
+
+
+@instead("a poll needs a later request", FetchSchedule, "_is_needed_by")
+def accept_the_previous_request(original, schedule, poll, topic):
+    return original(schedule, poll._replace(request_count=poll.request_count - 1), topic)
 
 
 SHOWN: dict[tuple[int, bytes], int] = {}

@@ -1,12 +1,8 @@
-"""Delivers every message of a topic once and in order.
+"""Delivers every message of a topic once and in order, for the chat and for `Client.subscribe`.
 
-The proxy may lose publications, and anybody can publish through it (replication.md §8). So a publication only
-*announces* that the topic has a new message. The inbox then requests the `history` (a *fetch*) and delivers what it
-returns. The next fetch of a topic is due:
-
-- soon, if the topic is *behind*: a message has been announced, but not delivered;
-- after `POLL_INTERVAL`, while the proxy is down, so that the history takes the proxy's place;
-- otherwise after `Settings.tail_poll` without new messages, because the latest publication may have been lost.
+The proxy may lose publications, and anybody can publish through it (replication.md §8). So a publication is only a
+*hint* that the topic has a new message. The inbox then requests the `history` (a *fetch*) and delivers what it returns.
+`FetchSchedule` decides when to ask. A reply has a *page* for each topic of the request.
 
 The messages of a channel are numbered 1, 2, 3 … If the channel is deleted and created again, they begin at 1 again. But
 log indexes always increase, so they show whether a message is new.
@@ -18,55 +14,17 @@ next channel with the old name.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from math import inf
 from typing import Literal
 
 import msgspec
 
+from coreto.core.client.fetch import LATEST, NO_HISTORY, Fetch, HistoryRequest, Poll
+from coreto.core.client.fetch_schedule import CHAT, FetchSchedule, InboxOptions
+from coreto.core.client.topic import Topic
 from coreto.core.settings import Settings
-from coreto.wire.limits import HISTORY_ROWS_MAX
 from coreto.wire.publication import HistoryPage, Publication
-
-FETCH_PACE = 0.05
-"""Under steady traffic, the pause between two fetches of a topic is this many seconds times the number of topics. So a
-client sends about 20 fetches a second in all, and stays below its rate limit."""
-FETCH_TIMEOUT = 2.0
-"""Seconds until an unanswered fetch is retried."""
-CONFIRM_TRIES = 5
-"""After this many fetches without the announced message, its publication counts as forged."""
-CONFIRM_PAUSE = 0.1
-"""Seconds between two fetches for an announced message."""
-POLL_INTERVAL = 0.5
-"""Seconds between two fetches of a topic while the proxy is down."""
-PROXY_RECONNECT_SECONDS = 2.0
-"""After the proxy is back, the inbox goes on polling for this long, because the servers may reconnect to it later than
-we do."""
-LATEST = -1
-"""Value of `Fetch.after` that requests the latest message."""
-NO_HISTORY = -2
-"""Value of `after` in `Inbox.follow` for external servers: never fetch, and deliver each publication as it arrives."""
-
-
-class Fetch(msgspec.Struct, frozen=True):
-    """A request for the messages of a topic whose `seq` is above `after`. `direct`: whether the topic is a user, and
-    not a channel."""
-
-    topic: str
-    direct: bool
-    after: int
-    created: int = 0
-    """The id of the channel, or 0 if it is unknown."""
-
-    def query(self) -> dict[str, object]:
-        """Return the data of the `history` request."""
-        query: dict[str, object] = {"user" if self.direct else "channel": self.topic}
-        if self.after == LATEST:
-            query["limit"] = 1
-        else:
-            query["after"] = self.after
-            query["limit"] = HISTORY_ROWS_MAX
-        if self.created:
-            query["created"] = self.created
-        return query
 
 
 class ChannelChange(msgspec.Struct, frozen=True):
@@ -78,57 +36,19 @@ class ChannelChange(msgspec.Struct, frozen=True):
     author: str = ""
 
 
-class Topic(msgspec.Struct, eq=False):
-    """The state of one subscription."""
-
-    name: str
-    direct: bool
-    last_seq: int = LATEST
-    """The seq of the latest delivered message, or `LATEST` before the first reply."""
-    created: int = 0
-    """The id of the channel, or 0 if it is unknown."""
-    about: str = ""
-    """The line of text that describes the channel. Users call that its topic."""
-    renamed_by: str = ""
-    """The user who renamed the channel last."""
-    pending_name: str = ""
-    """The new name of the channel, while another subscription still has that name."""
-    is_successor: bool = False
-    """Whether the subscribed channel was removed, and this subscription waits for the next channel with its name."""
-    complete_index: int = 0
-    """All messages up to this log index have been delivered."""
-    announced_index: int = 0
-    """The greatest log index in any publication so far."""
-    fetched_at: float = float("-inf")
-    next_fetch_at: float = float("-inf")
-    """The earliest time of the next fetch."""
-    unconfirmed_fetches: int = 0
-    """Number of fetches in a row without the announced message."""
-    last_activity_at: float = 0.0
-    """The time of the latest publication, fetch or reply."""
-
-    @property
-    def is_behind(self) -> bool:
-        """Whether the history may have messages that have not been delivered yet."""
-        return self.last_seq == LATEST or self.announced_index > self.complete_index
-
-
 class Inbox:
-    """Puts messages in order. `take` returns what to show, and `fetches` returns the requests to send."""
+    """Puts messages in order. After any input, and at `deadline`, send the `due_requests` and `take` what to show."""
 
-    def __init__(self, settings: Settings) -> None:
-        self._settings = settings
+    def __init__(self, settings: Settings, options: InboxOptions = CHAT) -> None:
+        self._options = options
         self._topics: dict[str, Topic] = {}
         self._deliveries: list[Publication | ChannelChange] = []
-        self._fetches: list[Fetch] = []
-        self._polls_until = float("-inf")
-        """Up to this time the proxy is not relied on. Infinity while it is down."""
+        self.schedule = FetchSchedule(self._topics.values(), settings, options)
 
-    def follow(self, name: str, *, direct: bool, now: float, after: int = LATEST) -> None:
-        """Subscribe to a topic. Deliver the messages after message `after`; by default, only new messages."""
-        topic = Topic(name, direct, after, last_activity_at=now)
-        self._topics[name] = topic
-        self._fetch(topic, now)
+    def follow(self, name: str, *, direct: bool, after: int = LATEST, created: int = 0) -> None:
+        """Subscribe to a topic. Deliver the messages after message `after`; by default, only new messages. `created`:
+        the id of the channel, if it is known."""
+        self._topics[name] = Topic(name, direct, after, created)
 
     def leave(self, name: str) -> None:
         self._topics.pop(name, None)
@@ -139,99 +59,97 @@ class Inbox:
         if name in self._topics and self._topics[name].is_successor:
             del self._topics[name]
 
-    def on_publication(self, publication: Publication, now: float) -> None:
-        topic = self._topics.get(publication.topic)
-        if topic is None:
-            return  # a SUB socket also receives topics that only begin like ours
-        topic.last_activity_at = now
-        # Deliver a message without a number at once. For any other, and for the change of a channel, fetch.
-        is_external = publication.seq == 0 or topic.last_seq == NO_HISTORY
-        if is_external and not publication.change:
-            self._deliveries.append(publication)
-        elif publication.index > topic.complete_index:
-            topic.announced_index = max(topic.announced_index, publication.index)
-            self._fetch_if_due(topic, now)
-
-    def on_proxy(self, now: float, *, is_up: bool) -> None:
-        """Note whether the proxy is connected."""
-        if is_up:
-            self._polls_until = min(self._polls_until, now + PROXY_RECONNECT_SECONDS)
-        else:
-            self._polls_until = float("inf")
-
-    def on_reconnected(self, now: float) -> None:
-        """Repeat unanswered fetches now, because they went to an endpoint that is not used any more."""
-        for topic in self._topics.values():
-            topic.next_fetch_at = min(topic.next_fetch_at, now)
-            if not topic.complete_index:  # until its first reply, it lacks the id by which it would follow a rename
-                self._fetch(topic, now)
-
-    def on_history(self, fetch: Fetch, page: HistoryPage, now: float) -> None:
-        """Handle the reply to a fetch, and deliver its new messages."""
-        topic = self._topics.get(fetch.topic)
-        if topic is None or _is_stale(topic, fetch, page):
-            return
-        topic.last_activity_at = now
-        was_created_again = page.created and topic.created not in (0, page.created)
-        if page.is_removed or was_created_again:
-            self._follow_successor(topic, page, now)
-            return
-        if page.renamed:
-            topic.renamed_by = page.author
-            self._follow_rename(topic, page.renamed, now)
-            return
-        if page.created != topic.created and (old_subscription := self._topic_of_channel(page.created)):
-            # We follow this channel as `a`, it was renamed to `b`, and the user subscribes to `b` before we notice.
-            # Delivering this page could repeat messages. So let `a` find its new name, and replace this subscription.
-            self._fetch(old_subscription, now)
-            return
-        self._on_page(topic, fetch, page, now)
-
-    def on_shared_history(self, fetch: Fetch, page: HistoryPage, now: float) -> None:
-        """Use the reply to another inbox's fetch, if it is about the same channel and saves us a request."""
-        topic = self._topics.get(fetch.topic)
-        is_plain_page = page.created and not (fetch.direct or page.renamed or page.is_removed or page.more)
-        if topic is None or not is_plain_page or topic.created != page.created:
-            return
-        if page.index >= topic.announced_index:  # an older page would make the announcement look forged
-            self.on_history(fetch, page, now)
-
-    def _on_page(self, topic: Topic, fetch: Fetch, page: HistoryPage, now: float) -> None:
-        """Deliver a page of the subscribed channel, and plan the next fetch."""
-        previous_seq = topic.last_seq
-        self._deliver(topic, page.messages)
-        # Report a new description of the channel, but not the one that it had when we subscribed.
-        if topic.created and page.about != topic.about:
-            self._deliveries.append(ChannelChange(topic.name, "topic", page.about, page.author))
-        topic.created = page.created
-        topic.about = page.about
-        topic.pending_name = ""
-        # `more`: the reply had no room for all messages. A fetch for `LATEST` wants only one anyway.
-        if page.more and fetch.after != LATEST:
-            self._fetch(topic, now)
-            return
-        # `page.index` is how far the server has applied the log, so the page lacks no message up to there.
-        last_message_index = page.messages[-1].index if page.messages else 0
-        topic.complete_index = max(topic.complete_index, page.index, last_message_index)
-        topic.next_fetch_at = topic.fetched_at + FETCH_PACE * len(self._topics)
-        if topic.last_seq != previous_seq:
-            topic.unconfirmed_fetches = 0
-        elif topic.is_behind:
-            self._retry_unconfirmed(topic, now)
-        self._fetch_if_due(topic, now)
-
-    def tick(self, now: float) -> None:
-        """Create the fetches that are due."""
-        for topic in self._topics.values():
-            if now >= self._fetch_due_at(topic):
-                self._fetch(topic, now)
-
-    def deadline(self) -> float:
-        return min((self._fetch_due_at(topic) for topic in self._topics.values()), default=float("inf"))
-
     def names(self) -> set[str]:
         """Return the topics whose publications the inbox needs. They change when a channel is renamed."""
         return set(self._topics)
+
+    def positions(self) -> list[Fetch]:
+        """Return where another inbox would go on, after all that `take` has."""
+        return [topic.position() for topic in self._topics.values()]
+
+    # Input.
+
+    def on_publication(self, publication: Publication) -> None:
+        """Deliver a message without a number at once. Any other, and the change of a channel, is a hint."""
+        topic = self._topics.get(publication.topic)
+        if topic is None:
+            return  # a SUB socket also receives topics that only begin like ours
+        is_external = publication.seq == 0 or topic.last_seq == NO_HISTORY
+        if is_external and not publication.change:
+            self._deliveries.append(publication)
+        else:
+            self.on_hint(publication.topic, publication.index)
+
+    def on_hint(self, name: str, index: int) -> None:
+        """Note that somebody has announced something for a topic, at this log index."""
+        if topic := self._topics.get(name):
+            topic.on_hint(index, self.schedule.request_count)
+
+    def on_proxy(self, now: float, *, is_up: bool) -> None:
+        """Note whether the proxy is connected."""
+        self.schedule.on_proxy(now, is_up=is_up)
+
+    def on_reconnected(self, now: float) -> None:
+        """Repeat unanswered requests now, because they went to an endpoint that is not used any more."""
+        self.schedule.on_reconnected(now)
+
+    def on_failure(self, request: HistoryRequest, retry_at: float) -> None:
+        """Repeat a request that has brought no page. Without this call, that happens after `FETCH_TIMEOUT`."""
+        self.schedule.on_failure(request, retry_at)
+
+    def on_reply(
+        self,
+        request: HistoryRequest,
+        page: HistoryPage,
+        now: float,
+        other_pages: Sequence[HistoryPage | None] | None = None,
+    ) -> None:
+        """Deliver the new messages of a reply, however late it is. `other_pages` is None if the server has ignored
+        `others`, and has None for a topic without news."""
+        first, *others = request.fetches
+        delivery_count = len(self._deliveries)
+        self._on_page(request, first, page)
+        has_more = page.more and first.after != LATEST
+        if others:
+            self.schedule.reads_others = other_pages is not None
+        if other_pages is None:
+            self._on_others_ignored(request, others, page.index)
+        for fetch, other_page in zip(others, other_pages or (), strict=False):
+            if other_page is None:
+                self._on_no_news(request, fetch, page.index)
+            else:
+                self._on_page(request, fetch, msgspec.structs.replace(other_page, index=page.index))
+                has_more = has_more or other_page.more
+        self.schedule.on_reply(request, now, len(self._deliveries) - delivery_count, has_more=has_more)
+
+    def on_shared_reply(self, request: HistoryRequest, page: HistoryPage) -> None:
+        """Use the reply to another inbox's request, if it is about the same channel and saves us a request."""
+        fetch = request.fetches[0]
+        topic = self._topics.get(fetch.topic)
+        if fetch.direct or not page.created:
+            return
+        if topic is None or topic.created != page.created:
+            return
+        if page.renamed or page.is_removed:
+            return
+        if page.more:
+            return
+        # We do not know which of our hints and requests came before it, so it counts as older than all.
+        self._on_page(request._replace(number=0, is_linear=False), fetch, page)
+
+    # Output.
+
+    def due_requests(self, now: float, poll: Poll | None = None, room: float = inf) -> list[HistoryRequest]:
+        """Return the requests to send now, also those that a `poll` needs. `room`: how many more replies the reader can
+        hold."""
+        return self.schedule.due_requests(now, poll, room)
+
+    def deadline(self) -> float:
+        return self.schedule.deadline()
+
+    def is_complete(self, poll: Poll) -> bool:
+        """Whether every message has been fetched that had time to arrive before a poll."""
+        return self.schedule.is_complete(poll)
 
     def take(self) -> list[Publication | ChannelChange]:
         """Return the messages and the changes of channels to show, in order."""
@@ -239,11 +157,67 @@ class Inbox:
         self._deliveries = []
         return deliveries
 
-    def fetches(self) -> list[Fetch]:
-        """Return the `history` requests to send."""
-        fetches = self._fetches
-        self._fetches = []
-        return fetches
+    # Pages.
+
+    def _on_others_ignored(self, request: HistoryRequest, fetches: list[Fetch], index: int) -> None:
+        for fetch in fetches:
+            topic = self._topics.get(fetch.topic)
+            if topic is not None and 0 < index <= topic.complete_index:  # the log has not grown, so no topic has
+                self._on_no_news(request, fetch, index)
+
+    def _on_no_news(self, request: HistoryRequest, fetch: Fetch, index: int) -> None:
+        topic = self._topics.get(fetch.topic)
+        if topic is not None and topic.created == fetch.created and fetch.after <= topic.last_seq:
+            topic.on_complete(request, index)
+
+    def _on_page(self, request: HistoryRequest, fetch: Fetch, page: HistoryPage) -> None:
+        topic = self._topics.get(fetch.topic)
+        if topic is None or _has_moved_on(topic, fetch, page):
+            return
+        is_other_channel = page.created != topic.created
+        if 0 < page.index < topic.complete_index:  # what it says about the channel may be out of date
+            if not (is_other_channel or page.renamed or page.is_removed):
+                self._deliver(topic, request, fetch, page)
+        elif page.is_removed or (is_other_channel and page.created and topic.created):
+            self._on_channel_gone(topic, page)
+        elif page.renamed:
+            topic.renamed_by = page.author
+            self._follow_rename(topic, page.renamed)
+        elif is_other_channel and (old_subscription := self._topic_of_channel(page.created)):
+            # We follow this channel as `a`, it was renamed to `b`, and the user subscribes to `b` before we notice.
+            # Delivering this page could repeat messages. So let `a` find its new name, and replace this subscription.
+            self._fetch_again(old_subscription)
+        else:
+            self._deliver(topic, request, fetch, page)
+            self._update_channel(topic, page)
+
+    def _deliver(self, topic: Topic, request: HistoryRequest, fetch: Fetch, page: HistoryPage) -> None:
+        previous_seq = topic.last_seq
+        self._deliveries += topic.advance(page.messages)
+        has_advanced = topic.last_seq != previous_seq
+        if has_advanced:
+            topic.served_in = max(topic.served_in, request.number)
+        # `more`: the reply had no room for all messages. A fetch for `LATEST` wants only one anyway.
+        if page.more and fetch.after != LATEST:
+            self._fetch_again(topic)
+            return
+        # `page.index` is how far the server has applied the log, so the page lacks no message up to there.
+        last_message_index = page.messages[-1].index if page.messages else 0
+        topic.on_complete(request, max(page.index, last_message_index), has_advanced=has_advanced)
+
+    def _update_channel(self, topic: Topic, page: HistoryPage) -> None:
+        """Report a new description of the channel, but not the one that it had when we subscribed."""
+        has_description = not self._options.fetches_together
+        if has_description and topic.created and page.about != topic.about:
+            self._deliveries.append(ChannelChange(topic.name, "topic", page.about, page.author))
+        topic.created = page.created
+        topic.about = page.about
+        topic.pending_name = ""
+
+    def _fetch_again(self, topic: Topic) -> None:
+        topic.fall_behind(self.schedule.request_count)
+
+    # Channels that are removed or renamed.
 
     def _topic_of_channel(self, channel_id: int) -> Topic | None:
         for topic in self._topics.values():
@@ -251,23 +225,26 @@ class Inbox:
                 return topic
         return None
 
-    def _follow_successor(self, topic: Topic, page: HistoryPage, now: float) -> None:
-        """Fetch all messages of the next channel with this name, because ours was deleted."""
-        if page.is_removed:
+    def _on_channel_gone(self, topic: Topic, page: HistoryPage) -> None:
+        """End the subscription, or fetch all messages of the next channel with this name."""
+        follows_successors = self._options.follows_successors
+        if page.is_removed or not follows_successors:
             self._deliveries.append(ChannelChange(topic.name, "remove", author=page.author))
-        successor = Topic(
+        if not follows_successors:
+            del self._topics[topic.name]
+            return
+        self._topics[topic.name] = Topic(
             topic.name,
             direct=False,
             last_seq=0,
             created=0 if page.is_removed else page.created,
             about=page.about,
             is_successor=page.is_removed,
+            start_index=topic.complete_index,
             complete_index=topic.complete_index,
         )
-        self._topics[topic.name] = successor
-        self._fetch(successor, now)
 
-    def _follow_rename(self, topic: Topic, new_name: str, now: float) -> None:
+    def _follow_rename(self, topic: Topic, new_name: str) -> None:
         """Move a subscription to the new name of its channel. Subscriptions are stored by name, so there are three
         cases:
 
@@ -282,13 +259,12 @@ class Inbox:
         if name_holder is None or not name_holder.created:
             self._deliveries.append(ChannelChange(topic.name, "rename", new_name, topic.renamed_by))
             del self._topics[topic.name]
-            self._rename([topic], now)
+            self._rename([topic])
         elif cycle := self._rename_cycle(topic):  # the channels have swapped names, so we follow the same names
-            self._rename(cycle, now)
+            self._rename(cycle)
         else:
-            self._fetch(name_holder, now)
-            topic.announced_index = max(topic.announced_index, topic.complete_index + 1)  # so it is fetched again
-            topic.next_fetch_at = now + CONFIRM_PAUSE
+            self._fetch_again(name_holder)
+            self._fetch_again(topic)
 
     def _rename_cycle(self, topic: Topic) -> list[Topic]:
         """Return the topics that each wait for the name of the next, if they form a cycle with `topic`."""
@@ -301,66 +277,21 @@ class Inbox:
                 return []
             chain.append(name_holder)
 
-    def _rename(self, topics: list[Topic], now: float) -> None:
+    def _rename(self, topics: list[Topic]) -> None:
         for topic in topics:
             topic.name = topic.pending_name
             topic.pending_name = ""
             self._topics[topic.name] = topic
-            self._fetch(topic, now)
-
-    def _deliver(self, topic: Topic, messages: tuple[Publication, ...]) -> None:
-        """Deliver the messages that continue the topic without a gap. The first reply to a subscription from `LATEST`
-        only tells where to begin."""
-        if topic.last_seq == LATEST:
-            topic.last_seq = messages[-1].seq if messages else 0
-        for message in messages:
-            if message.seq == topic.last_seq + 1:
-                topic.last_seq = message.seq
-                # A successor starts at seq 0, and so may fetch messages from before `complete_index`. Skip them.
-                if message.index > topic.complete_index:
-                    self._deliveries.append(message)
-
-    def _retry_unconfirmed(self, topic: Topic, now: float) -> None:
-        """Fetch the history again soon, because it lacks an announced message. After a few attempts, ignore the
-        announcement."""
-        topic.unconfirmed_fetches += 1
-        topic.next_fetch_at = now + CONFIRM_PAUSE
-        if topic.unconfirmed_fetches >= CONFIRM_TRIES:
-            topic.unconfirmed_fetches = 0
-            topic.announced_index = topic.complete_index
-
-    def _fetch_due_at(self, topic: Topic) -> float:
-        """Return the time of the next fetch, by the three cases at the top of this file."""
-        if topic.last_seq == NO_HISTORY:
-            return float("inf")
-        if topic.is_behind:
-            return topic.next_fetch_at
-        if topic.last_activity_at < self._polls_until:
-            # All inboxes of a program ask at the same moments, so that they can share their requests.
-            next_poll_at = (topic.last_activity_at // POLL_INTERVAL + 1) * POLL_INTERVAL
-            return max(topic.next_fetch_at, next_poll_at)
-        return max(topic.next_fetch_at, topic.last_activity_at + self._settings.tail_poll)
-
-    def _fetch_if_due(self, topic: Topic, now: float) -> None:
-        if topic.is_behind and now >= topic.next_fetch_at:
-            self._fetch(topic, now)
-
-    def _fetch(self, topic: Topic, now: float) -> None:
-        if topic.last_seq == NO_HISTORY:
-            return
-        topic.fetched_at = now
-        topic.last_activity_at = now
-        topic.next_fetch_at = now + FETCH_TIMEOUT
-        self._fetches.append(Fetch(topic.name, topic.direct, topic.last_seq, topic.created))
+            self._fetch_again(topic)
 
 
-def _is_stale(topic: Topic, fetch: Fetch, page: HistoryPage) -> bool:
-    """Whether a reply must be ignored, because the subscription has moved on since its fetch."""
+def _has_moved_on(topic: Topic, fetch: Fetch, page: HistoryPage) -> bool:
+    """Whether a page must be ignored, because the subscription has changed since its fetch."""
     # A fetch for `LATEST` only finds out where to begin. Its reply is of no use once we know that, and no other reply
     # is of use before.
-    has_start_changed = (fetch.after == LATEST) != (topic.last_seq == LATEST)
-    is_for_other_position = has_start_changed or fetch.after > topic.last_seq
+    if (fetch.after == LATEST) != (topic.last_seq == LATEST):
+        return True
+    if fetch.after > topic.last_seq:
+        return True
     # The subscription has changed its channel id since the fetch, and the reply is not about the new one.
-    is_for_other_channel = topic.created not in (fetch.created, page.created)
-    is_older_than_last_reply = 0 < page.index < topic.complete_index
-    return is_for_other_position or is_for_other_channel or is_older_than_last_reply
+    return topic.created not in (fetch.created, page.created)

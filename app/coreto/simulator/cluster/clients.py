@@ -1,7 +1,7 @@
 """The clients of the virtual cluster, which record their requests and replies.
 
 A `PlainClient` behaves like a student's program: it sends one request at a time and never retries. A `SessionClient`
-behaves like the real client. A `Subscriber` receives the messages of channels and the direct messages of users.
+behaves like the real client.
 """
 
 from __future__ import annotations
@@ -10,8 +10,6 @@ from typing import Any
 
 import msgspec
 
-from coreto.core.client.endpoint_choice import Through
-from coreto.core.client.inbox import ChannelChange, Fetch, Inbox
 from coreto.core.client.session import ATTEMPTS_MAX, Session
 from coreto.core.effects import Route
 from coreto.core.settings import DEFAULTS
@@ -20,7 +18,6 @@ from coreto.simulator.cluster.cluster import Cluster
 from coreto.simulator.cluster.virtual_time import Alarm
 from coreto.simulator.cluster.workload import draw_decision, draw_request
 from coreto.wire.envelope import read_reply, write_request
-from coreto.wire.publication import Publication, read_history_page, read_publication
 from coreto.wire.services import TEACHER
 
 CUT = "cut"
@@ -171,65 +168,3 @@ class SessionClient(_Client):
             operation.answers += 1
             self._scheduler.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
         self._alarm.set(min(self._session.deadline(), connections.endpoints.deadline()))
-
-
-class Subscriber:
-    """Uses the real client's `Inbox` to subscribe to channels and direct messages, and records what it delivers.
-
-    The inbox treats a publication only as a hint, and asks for the messages with `history` requests (a `Fetch`). After
-    a channel is renamed, the subscriber follows the new name. It keeps the old one too, which another channel may take.
-    """
-
-    def __init__(self, cluster: Cluster, name: str, topics: dict[str, bool]) -> None:
-        """`topics` says for each name whether it is a user, whose direct messages are followed (True), or a channel."""
-        self._cluster = cluster
-        self._scheduler = cluster.scheduler
-        self._inbox = Inbox(DEFAULTS)
-        self.name = name
-        self.topics = topics
-        self.delivered: list[Publication] = []
-        self._fetches_by_token: dict[bytes, Fetch] = {}
-        self._fetch_count = 0
-        self._alarm = Alarm(self._scheduler, self._on_timer)
-        through: Through = "broker" if cluster.profile.through == "broker" else "either"
-        self._connections = ClientConnections(cluster, name, "", through, self._on_reply, self._step)
-        for topic, direct in topics.items():
-            self._inbox.follow(topic, direct=direct, now=self._scheduler.now, after=0)
-        self._step()
-
-    def on_publication(self, topic: bytes, body: bytes) -> None:
-        if topic.decode() in self._inbox.names():
-            self._inbox.on_publication(read_publication(topic, body), self._scheduler.now)
-            self._step()
-
-    def on_proxy(self, *, is_up: bool) -> None:
-        self._inbox.on_proxy(self._scheduler.now, is_up=is_up)
-        self._step()
-
-    def _on_reply(self, token: bytes, data: dict[str, Any], _is_direct: bool) -> None:
-        """Pass a page of history to the inbox. Errors are ignored, because the inbox retries its requests."""
-        fetch = self._fetches_by_token.pop(token)
-        if data.get("status") != "erro":
-            self._inbox.on_history(
-                fetch, read_history_page(fetch.topic, data, direct=fetch.direct), self._scheduler.now
-            )
-
-    def _step(self) -> None:
-        """Record what the inbox delivers, send its requests for history, and set the alarm."""
-        if self._connections.choose_endpoint(is_idle=True):
-            self._inbox.on_reconnected(self._scheduler.now)
-        for delivery in self._inbox.take():
-            if not isinstance(delivery, ChannelChange):
-                self.delivered.append(delivery)
-            elif delivery.change == "rename" and delivery.channel not in self._inbox.names():
-                self._inbox.follow(delivery.channel, direct=False, now=self._scheduler.now, after=0)
-        for fetch in self._inbox.fetches():
-            self._fetch_count += 1
-            token = str(self._fetch_count).encode()
-            self._fetches_by_token[token] = fetch
-            self._connections.send(token, "history", fetch.query())
-        self._alarm.set(min(self._inbox.deadline(), self._connections.endpoints.deadline()))
-
-    def _on_timer(self) -> None:
-        self._inbox.tick(self._scheduler.now)
-        self._step()

@@ -26,7 +26,7 @@ from coreto.core.broker.dispatch import Dispatch
 from coreto.core.broker.session import BrokerSession
 from coreto.core.chat.deduplication import Deduplicator
 from coreto.core.chat.outcome import Execute, Outcome
-from coreto.core.client.inbox import Inbox
+from coreto.core.client.fetch_schedule import FetchSchedule
 from coreto.core.consensus import candidacy, check_quorum, election, following, membership, replica
 from coreto.core.consensus.bootstrap import ClusterDiscovery
 from coreto.core.consensus.candidacy import Candidacy
@@ -427,12 +427,10 @@ def _forget_lost_forwards(_original: Any, requests: RequestTable, now: float) ->
             requests._hold(request, now)
 
 
-@instead("tail poll", Inbox, "tick")
-def _never_ask_for_the_tail(original: Any, inbox: Inbox, now: float) -> None:
+@instead("tail poll", FetchSchedule, "_tail_poll_at")
+def _never_ask_for_the_tail(_original: Any, _schedule: FetchSchedule, _topic: Any) -> float:
     """Fetch missing messages only when a later one arrives."""
-    for topic in inbox._topics.values():
-        topic.last_activity_at = now
-    original(inbox, now)
+    return inf
 
 
 # Members, and messages for other servers.

@@ -21,7 +21,8 @@ from itertools import accumulate
 from typing import Any, NamedTuple
 
 from coreto.simulator.cluster.chat_model import HIDDEN, ChatModel, Conversation
-from coreto.simulator.cluster.clients import Operation, Subscriber
+from coreto.simulator.cluster.clients import Operation
+from coreto.simulator.cluster.subscribers import Subscriber
 from coreto.simulator.cluster.workload import CONTESTED
 from coreto.wire.log import Command, Entry
 from coreto.wire.publication import Publication

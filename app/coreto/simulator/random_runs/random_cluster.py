@@ -17,13 +17,13 @@ from coreto.journal.events import Event
 from coreto.journal.sink import Sink
 from coreto.simulator.cluster.broker import Broker
 from coreto.simulator.cluster.checkers import Checkers, StreamCheckers, ViolationError
-from coreto.simulator.cluster.clients import Subscriber
 from coreto.simulator.cluster.cluster import CLUSTER, REPLICA_PREFIX, Cluster
 from coreto.simulator.cluster.disk import Disk
 from coreto.simulator.cluster.fault_profile import Profile, calmed, draw_profile
 from coreto.simulator.cluster.reference import Reference
 from coreto.simulator.cluster.server import Server
 from coreto.simulator.cluster.server_inputs import Synced
+from coreto.simulator.cluster.subscribers import Subscriber
 from coreto.simulator.cluster.virtual_time import Scheduler
 from coreto.wire.broker_messages import BackendMessage, Work
 from coreto.wire.log import Config, Voter

@@ -16,20 +16,23 @@ from collections import Counter, deque
 from collections.abc import Callable
 from functools import partial
 from itertools import chain
+from math import inf
 from operator import attrgetter
 
 import msgspec
 
 from coreto.core.application_clock import PPM
+from coreto.core.client.fetch_schedule import LOCAL_PROGRAM, PROGRAM
 from coreto.core.clocks.average import ADJUST_MIN
 from coreto.core.clocks.clock_poll import ERROR_MARGIN
 from coreto.core.consensus.replica import Role
 from coreto.core.server.node import Node
 from coreto.journal.sink import Sink
 from coreto.simulator.cluster.checkers import ViolationError
-from coreto.simulator.cluster.clients import Operation, PlainClient, SessionClient, Subscriber
+from coreto.simulator.cluster.clients import Operation, PlainClient, SessionClient
 from coreto.simulator.cluster.fault_profile import Profile
 from coreto.simulator.cluster.server import DRIFT_PPM_MAX, Server
+from coreto.simulator.cluster.subscribers import ChatSubscriber, ProgramSubscriber, Subscriber
 from coreto.simulator.cluster.virtual_time import CLOCK_START, StormError
 from coreto.simulator.cluster.workload import CHANGING_CHANNELS, CHANNELS, USERS
 from coreto.simulator.random_runs.chat_checks import judge_chat, judge_sources
@@ -144,7 +147,7 @@ class Simulation:
         topics = dict.fromkeys((*CHANNELS, *CHANGING_CHANNELS), False) | dict.fromkeys(USERS, True)
         self.subscribers: list[Subscriber] = []
         self._topics = topics
-        """What subscribers follow, and whether that is a user's direct messages (True) or a channel."""
+        """What the chat follows, and whether that is a user's direct messages (True) or a channel."""
 
     def violation(self) -> str:
         """Run both phases. Return a description of the violation, or an empty string if there was none."""
@@ -223,7 +226,11 @@ class Simulation:
             first.ask("login", {"user": user})
         for channel in CHANNELS:
             first.ask("channel", {"channel": channel})
-        self.subscribers = [Subscriber(self.cluster, f"sub{number}", self._topics) for number in range(2)]
+        chat = ChatSubscriber(self.cluster, "sub0", self._topics)
+        options = self.cluster.scheduler.stream("subscribers").choice((PROGRAM, LOCAL_PROGRAM))
+        program = ProgramSubscriber(self.cluster, "sub1", (*CHANNELS, *CHANGING_CHANNELS), options)
+        program.poll()
+        self.subscribers = [chat, program]
         self.cluster.subscribers.extend(self.subscribers)
         for client in self._clients()[1:]:  # the first one goes on by itself after each reply
             client.next_request()
@@ -298,6 +305,8 @@ class Simulation:
         self._judge_clocks()
         for subscriber in self.subscribers:
             self._judge_subscriber(subscriber)
+            if isinstance(subscriber, ProgramSubscriber):
+                self._judge_polls(subscriber)
 
     def _judge_liveness(self, last_client: PlainClient) -> None:
         """Check that the calm cluster works: a new write succeeded, and all servers follow one coordinator (L1)."""
@@ -420,11 +429,26 @@ class Simulation:
     def _judge_subscriber(self, subscriber: Subscriber) -> None:
         """Check that a subscriber has received every stored message of each topic once, and in order."""
         stored_counts = Counter((row.topic, row.message) for row in self._stored_messages())
-        for topic in (*CHANNELS, *USERS):
+        for topic in (*CHANNELS, *USERS) if isinstance(subscriber, ChatSubscriber) else CHANNELS:
             seqs = [publication.seq for publication in subscriber.delivered if publication.topic == topic]
             total = sum(count for (name, _), count in stored_counts.items() if name == topic)
             if seqs != list(range(1, total + 1)):
                 self._fail("I10", f"{subscriber.name} saw {seqs} of {total} in {topic}")
+
+    def _judge_polls(self, subscriber: ProgramSubscriber) -> None:
+        """Check that no poll has ended without a message that the broker had acknowledged before it."""
+        writes = [
+            operation
+            for operation in self.operations()
+            if operation.service == "publish" and operation.code == "ok" and not operation.is_direct
+        ]
+        for poll in subscriber.polls:
+            last_seqs = {position.topic: position.after for position in poll.positions if position.topic in CHANNELS}
+            for write in writes:
+                if write.ended >= poll.began - subscriber.staleness:
+                    continue
+                if write.answer["seq"] > last_seqs.get(write.data["channel"], inf):
+                    self._fail("I10", f"{subscriber.name}'s poll at {poll.began:.4f} s has missed {write}")
 
     def _stored_messages(self) -> list[_StoredMessage]:
         node = self.cluster.servers["s1"].node

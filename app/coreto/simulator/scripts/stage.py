@@ -29,13 +29,14 @@ from coreto.journal.events import ClusterRefused, Event, LogDamaged, MembersChan
 from coreto.journal.sink import Sink
 from coreto.simulator.cluster.broker import Broker
 from coreto.simulator.cluster.checkers import Checkers
-from coreto.simulator.cluster.clients import Operation, PlainClient, SessionClient, Subscriber
+from coreto.simulator.cluster.clients import Operation, PlainClient, SessionClient
 from coreto.simulator.cluster.cluster import BROKER, CLUSTER, REFERENCE, REPLICA_PREFIX, Cluster
 from coreto.simulator.cluster.disk import Disk
 from coreto.simulator.cluster.fault_profile import CALM
 from coreto.simulator.cluster.reference import Reference
 from coreto.simulator.cluster.server import Server
 from coreto.simulator.cluster.server_inputs import DirectRequest, Synced
+from coreto.simulator.cluster.subscribers import ChatSubscriber
 from coreto.simulator.cluster.virtual_time import Scheduler
 from coreto.simulator.scripts.text import (
     Line,
@@ -185,7 +186,7 @@ class Clients:
         self._clients: dict[str, PlainClient | SessionClient] = {}
         self._reported: set[tuple[str, int]] = set()
         """The replies that were shown: the client's name, and the number of its request."""
-        self.subscribers: dict[str, Subscriber] = {}
+        self.subscribers: dict[str, ChatSubscriber] = {}
         self._reported_counts: dict[str, int] = {}
         """How many messages of each subscriber were shown."""
         self._crowd_size = 0
@@ -199,7 +200,7 @@ class Clients:
 
     def add_subscriber(self, name: str, topic: str) -> None:
         # False: the topic is a channel, not a user's direct messages.
-        self.subscribers[name] = Subscriber(self._stage, name, {topic: False})
+        self.subscribers[name] = ChatSubscriber(self._stage, name, {topic: False})
 
     def ask(self, name: str, service: str, data: dict[str, Any], receiver: str) -> None:
         """Send a client's request directly to `receiver`, or to the broker if `receiver` is empty. If the client does
