@@ -94,6 +94,11 @@ class _Reader:
         self.due_at = -math.inf
         return self._inbox
 
+    def on_publication(self, publication: Publication) -> None:
+        """In a busy channel most publications give the inbox no new work, and so leave this reader alone."""
+        if self._inbox.on_publication(publication):
+            self.due_at = -math.inf
+
     @property
     def is_full(self) -> bool:
         return len(self.received) >= RECEIVED_MAX
@@ -339,7 +344,7 @@ class InboxWorker(Worker):
             if reader.is_full and not is_in_history:
                 reader.dropped += 1
             else:
-                reader.inbox.on_publication(publication)
+                reader.on_publication(publication)
 
     def _send_fetch(self, askers: _Askers, now: float) -> None:
         self._fetch_count += 1

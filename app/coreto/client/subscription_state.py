@@ -13,6 +13,8 @@ from coreto.wire.publication import HistoryPage, Publication
 
 
 class SubscriptionState(msgspec.Struct):
+    """The unread messages, and all that a new driver needs to go on after them."""
+
     positions: list[Fetch]
     """Where each topic goes on, after the unread messages."""
     cluster: str

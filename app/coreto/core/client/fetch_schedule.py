@@ -81,6 +81,7 @@ class FetchSchedule:
         self._options = options
         self._common_lanes = Lanes()
         self._round_trips: deque[float] = deque(maxlen=ROUND_TRIPS_KEPT)
+        self._patience = PATIENCE
         self._poll: Poll | None = None
         self._lacks_hints_until = -inf
         """Up to this time the proxy is not relied on. Infinity while it is down."""
@@ -103,7 +104,7 @@ class FetchSchedule:
             if room > lanes.routine.is_unanswered and now >= self._urgent_at(lanes, topics):
                 requests.append(self._urgent_request(lanes.urgent, topics, now))
             if room > lanes.urgent.is_unanswered and now >= self._routine_at(lanes, topics):
-                due_topics = [topic for topic in topics if now >= self._stale_at(topic)]
+                due_topics = [topic for topic in topics if not topic.is_behind and now >= self._stale_at(topic)]
                 requests.append(self._request(lanes.routine, due_topics, [], now, is_linear=False))
         return requests
 
@@ -120,6 +121,7 @@ class FetchSchedule:
     def on_reply(self, request: HistoryRequest, now: float, message_count: int, *, has_more: bool) -> None:
         """Plan the next request of a lane. `has_more`: whether the servers have more messages than fitted."""
         self._round_trips.append(now - request.sent_at)
+        self._patience = max(PATIENCE, 2 * min(self._round_trips))
         lane = request.lane
         if lane.number != request.number:
             return
@@ -154,22 +156,28 @@ class FetchSchedule:
 
     def _urgent_at(self, lanes: Lanes, topics: Collection[Topic]) -> float:
         lane = lanes.urgent
-        behind = [topic for topic in topics if topic.is_behind]
-        if not behind:
+        is_behind = has_newer_hint = False
+        for topic in topics:
+            if topic.is_behind:
+                is_behind = True
+                has_newer_hint = has_newer_hint or topic.hinted_after >= lane.number
+        if not is_behind:
             return inf
         if lane.is_unanswered:
-            has_newer_hint = any(topic.hinted_after >= lane.number for topic in behind)
-            return min(lane.free_at, lane.sent_at + self._patience()) if has_newer_hint else lane.free_at
+            return min(lane.free_at, lane.sent_at + self._patience) if has_newer_hint else lane.free_at
         if self._options.is_local and self._poll and not self.is_complete(self._poll):
             return -inf
         return lane.free_at
 
-    def _patience(self) -> float:
-        return max(PATIENCE, 2 * min(self._round_trips, default=0.0))
-
     def _routine_at(self, lanes: Lanes, topics: Collection[Topic]) -> float:
         urgent, routine = lanes.urgent, lanes.routine
-        due_at = max(routine.free_at, min(map(self._stale_at, topics), default=inf))
+        stale_at = inf
+        for topic in topics:
+            if not topic.is_behind:
+                stale_at = min(stale_at, self._stale_at(topic))
+        if stale_at == inf:
+            return inf
+        due_at = max(routine.free_at, stale_at)
         if urgent.is_unanswered and urgent.asks_about_all:  # its reply will do
             return max(due_at, urgent.free_at)
         shares_rate_limit = not self._options.is_local and not self.reads_others
@@ -178,9 +186,7 @@ class FetchSchedule:
         return due_at
 
     def _stale_at(self, topic: Topic) -> float:
-        """Return when a topic needs a routine request."""
-        if topic.is_behind:
-            return inf
+        """Return when a topic that is not behind needs a routine request."""
         if topic.complete_at == -inf:
             return -inf
         if self._poll and self._is_needed_by(self._poll, topic):

@@ -69,16 +69,17 @@ class Inbox:
 
     # Input.
 
-    def on_publication(self, publication: Publication) -> None:
-        """Deliver a message without a number at once. Any other, and the change of a channel, is a hint."""
+    def on_publication(self, publication: Publication) -> bool:
+        """Deliver a message without a number at once. Any other, and the change of a channel, is a hint. Return
+        False if neither `take` nor `deadline` has changed."""
         topic = self._topics.get(publication.topic)
         if topic is None:
-            return  # a SUB socket also receives topics that only begin like ours
+            return False  # a SUB socket also receives topics that only begin like ours
         is_external = publication.seq == 0 or topic.last_seq == NO_HISTORY
         if is_external and not publication.change:
             self._deliveries.append(publication)
-        else:
-            self.on_hint(publication.topic, publication.index)
+            return True
+        return topic.on_hint(publication.index, self.schedule.request_count)
 
     def on_hint(self, name: str, index: int) -> None:
         """Note that somebody has announced something for a topic, at this log index."""

@@ -77,10 +77,14 @@ class Topic(msgspec.Struct, eq=False):
     def position(self) -> Fetch:
         return Fetch(self.name, self.direct, self.last_seq, self.created)
 
-    def on_hint(self, index: int, request_count: int) -> None:
-        if index > self.complete_index:
-            self.hint_index = max(self.hint_index, index)
-            self.hinted_after = request_count
+    def on_hint(self, index: int, request_count: int) -> bool:
+        """Return whether the hint may make a request due earlier. Only the first one after each request can."""
+        if index <= self.complete_index:
+            return False
+        is_first = not self.hint_index or self.hinted_after != request_count
+        self.hint_index = max(self.hint_index, index)
+        self.hinted_after = request_count
+        return is_first
 
     def fall_behind(self, request_count: int) -> None:
         self.open_after = request_count
