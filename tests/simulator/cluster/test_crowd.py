@@ -18,6 +18,12 @@ def test_readers_cause_no_election_or_failed_write(level):
     assert codes["ok"] > codes["overloaded"]
 
 
+def test_expensive_linear_reads_do_not_make_the_coordinator_look_slow():
+    run = Crowd(6, 3)
+    run.check_load(waves=15, level="linear")
+    assert run.coordinator == "s3"
+
+
 @pytest.mark.nightly("long enough for a handover")
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("seed", range(1, 7))

@@ -28,6 +28,7 @@ class _Round(msgspec.Struct):
     began_at: float
     ended_at: float = inf
     longest_stop: float = 0.0
+    longest_stop_without_reads: float = 0.0
     request_count: int = 0
     sync_count: int = 0
     sync_seconds: float = 0.0
@@ -52,6 +53,8 @@ class OwnDelays:
         """The part of `disk_seconds` that is the write's own sync. A probe doesn't wait for that."""
         self.processor_seconds = 0.0
         """How long the server stands still at a time, not counting its syncs."""
+        self.read_seconds = 0.0
+        """The part of `processor_seconds` that only the iterations with heavy reads show."""
         self.requests_per_round = 0.0
         self.synced_at = -inf
         self._sleep_max = sleep_max
@@ -63,11 +66,13 @@ class OwnDelays:
     def seconds(self) -> float:
         return self.disk_seconds + self.processor_seconds
 
-    def on_wake(self, gap: float) -> None:
+    def on_wake(self, gap: float, *, after_heavy_reads: bool = False) -> None:
         """`gap`: the seconds since the previous iteration began."""
         if gap > self._sleep_max:
             stop = gap - self._sleep_max - self._sync_seconds_since_wake
             self._round.longest_stop = max(self._round.longest_stop, stop)
+            if not after_heavy_reads:
+                self._round.longest_stop_without_reads = max(self._round.longest_stop_without_reads, stop)
         self._sync_seconds_since_wake = 0.0
 
     def on_sync(self, seconds: float) -> None:
@@ -85,6 +90,8 @@ class OwnDelays:
         while window[0].ended_at <= now - WINDOW_SECONDS:
             window.popleft()
         self.processor_seconds = sum(each.longest_stop * each.share_of_window(now) for each in window)
+        seconds_without_reads = sum(each.longest_stop_without_reads * each.share_of_window(now) for each in window)
+        self.read_seconds = self.processor_seconds - seconds_without_reads
         self.requests_per_round = sum(each.request_count * each.share_of_window(now) for each in window)
         if ended.sync_count:
             sync_count = sum(each.sync_count for each in window)

@@ -232,7 +232,7 @@ class Node:
             self.berkeley.follow_wall_clock(now, wall)
         gap = now - self._woke_at
         self._woke_at = now
-        self.fitness_monitor.own_delays.on_wake(gap)
+        self.fitness_monitor.own_delays.on_wake(gap, after_heavy_reads=self.requests.read_queue.was_turn_heavy)
         self.requests.read_queue.begin_turn(now, gap, self.fitness_monitor.own_delays.sync_seconds)
         if gap > self.settings.suspect_min * SUSPENSION_SHARE:
             self.election.extend_timers(gap)

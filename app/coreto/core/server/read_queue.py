@@ -29,6 +29,7 @@ READ_SHARE = 0.1
 """A slice is this share of the time since the previous one, so that a flood of writes can't starve reads."""
 SLOW_DISK_SLICE_MAX = 0.05
 """With a slow disk, the next turn may be a whole sync away, so a slice is at least `READ_SHARE` of one, up to this."""
+HEAVY_TURN_SECONDS = 2 * SLICE_SECONDS_MIN
 PAUSE_SECONDS_MAX = 0.1
 HURRY_SECONDS = 1.0
 """Reads skip optional work for this long after two were queued together, because a crowd's reads come in waves."""
@@ -55,6 +56,7 @@ class ReadQueue:
         """Set by the driver while another role in its process is busy. Reads then wait until a full slice is due."""
         self.seconds_spent = 0.0
         """The estimated CPU time of all reads so far."""
+        self._spent_before_turn = 0.0
 
     def add(self, request: PendingRequest) -> PendingRequest | None:
         """Queue a read. If that overfills the queue, return the read to refuse: one from the busiest sender."""
@@ -77,8 +79,14 @@ class ReadQueue:
             del self._senders[connection]
         return request
 
+    @property
+    def was_turn_heavy(self) -> bool:
+        """Whether this turn's reads have cost enough to explain a stop of a slow computer."""
+        return self.seconds_spent - self._spent_before_turn > HEAVY_TURN_SECONDS
+
     def begin_turn(self, now: float, gap: float, sync_seconds: float) -> None:
         """Start a new slice. `gap`: the time since the previous turn began. `sync_seconds`: a typical sync."""
+        self._spent_before_turn = self.seconds_spent
         seconds = SLICE_SECONDS_MIN
         if self._queue.size:
             overrun = -self._seconds_left

@@ -37,7 +37,9 @@ class WriteEstimate:
         is_coordinating: bool,
     ) -> None:
         """`peers`: the voters that we reach in both directions, by name."""
-        load_seconds = own.requests_per_round * REQUEST_SECONDS if is_coordinating else 0.0
+        load_seconds = 0.0
+        if is_coordinating:  # it answers every linear read, and so would its successor
+            load_seconds = max(own.requests_per_round * REQUEST_SECONDS, own.read_seconds)
         # Load is not deducted from the disk's delay, because the followers write just as much.
         processor_seconds = max(0.0, own.processor_seconds - load_seconds)
         self.own_seconds = own.disk_seconds + processor_seconds
