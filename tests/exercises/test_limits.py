@@ -125,7 +125,7 @@ with WorkerPool(Path("mine.py"), sys.argv[1], limits=Limits(handler_seconds=0.3)
     source = source_with({"outside": "import sys", "on_start": f"breakpoint(){NEXT}self.send(1, {{}}){NEXT}1 / 0"})
     busy = "clock = sys.modules['time'].process_time\nend = clock() + 1\nwhile clock() < end: pass\n"
     command = [sys.executable, "-c", program, source]
-    output = subprocess.run(command, input=f"{busy}s\nc\n", capture_output=True, text=True, check=True).stdout
+    output = subprocess.run(command, input=f"{busy}s\ns\nc\n", capture_output=True, text=True, check=True).stdout
     assert "-> 1 / 0" in output, "`s` stays in her file"
     assert "ZeroDivisionError" in output.splitlines()[-1]
 

@@ -61,7 +61,7 @@ def test_list_is_grouped_as_the_index_is():
 
 @pytest.mark.parametrize(
     ("word", "language", "best"),
-    [("Node", "en", "protocol"), ("starter", "en", "protocol"), ("glossario", "pt", "glossary")],
+    [("Node", "en", "node-protocol"), ("starter", "en", "protocol"), ("glossario", "pt", "glossary")],
 )
 def test_word_that_is_no_chapter_lists_the_chapters_that_mention_it(word, language, best):
     finished = run("guide", word, "--lang", language)

@@ -19,6 +19,8 @@ from coreto.texts import _
 
 def has_debugger() -> bool:
     """Whether an IDE's debugger (VS Code and PyCharm use pydevd) or pdb is attached to this process."""
+    if sys.monitoring.get_tool(sys.monitoring.DEBUGGER_ID) is not None:
+        return True
     tracer = getattr(sys.gettrace(), "__module__", None)
     return "pydevd" in sys.modules or "_pydevd_bundle" in sys.modules or tracer == "bdb"
 

@@ -82,7 +82,8 @@ def line_of_loop(source: str, lines: set[int]) -> int:
     first, last = min(lines), max(lines)
     with warnings.catch_warnings(action="ignore"):
         nodes = list(ast.walk(ast.parse(source)))
-    kinds = ast.While | ast.For | ast.FunctionDef
+    # A comprehension has no frame of its own, and a generator's is not on the stack in every sample.
+    kinds = ast.While | ast.For | ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp | ast.FunctionDef
     blocks = [
         node for node in nodes if isinstance(node, kinds) and node.lineno <= first <= last <= (node.end_lineno or 0)
     ]
