@@ -19,7 +19,7 @@ import windows
 ROOT = Path(__file__).resolve().parents[1]
 WORK = ROOT / ".cache" / "package"
 PYTHON_MIN = (3, 15)
-"""Before this version, the clocks of Python on Windows move in steps of 15.6 ms."""
+
 DESCRIBES = ("setup.cfg", "pyproject.toml", "setup.py")
 """Files that say what has to be installed."""
 

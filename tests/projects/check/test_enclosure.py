@@ -2,6 +2,7 @@
 
 import os
 import struct
+import subprocess
 import sys
 from pathlib import Path
 
@@ -311,3 +312,17 @@ def test_sandbox_dns_server_returns_an_address_only_for_ipv4_queries(kind, recor
     answer = dns_answer(question, lambda name: ["10.77.0.3"] if name == "referencia" else [])
     assert struct.unpack("!4H", answer[:8]) == (7, 0x8580, 1, records)
     assert answer.endswith(bytes([10, 77, 0, 3])) == bool(records)
+
+
+def test_submission_cannot_read_a_disk_that_is_mounted_in_mnt(tmp_path):
+    require_enclosure()
+    line = "echo [$(cat /mnt/grades.csv 2>/dev/null)]"
+    check = (
+        "from tests.projects.check.test_enclosure import last_line\n"
+        "for is_submission in (False, True):\n"
+        f"    print(last_line({str(tmp_path)!r}, {line!r}, is_submission=is_submission))"
+    )
+    plant = 'mount -t tmpfs tmpfs /mnt && echo secret >/mnt/grades.csv && exec "$@"'
+    in_own_mounts = ["unshare", "--map-root-user", "--mount", "sh", "-c", plant, "sh", sys.executable, "-c", check]
+    ended = subprocess.run(in_own_mounts, capture_output=True, text=True, cwd=Path(__file__).parents[3], check=False)
+    assert ended.stdout.split() == ["[secret]", "[]"], ended.stderr
