@@ -46,6 +46,7 @@ from coreto.projects.tap.summary import (
     describe_unread,
 )
 from coreto.projects.tap.survey.sharing import SharedAddresses
+from coreto.projects.tap.table.lamport import lag_of
 from coreto.projects.tap.table.program_table import ProgramTable, outline_of
 from coreto.projects.tap.unread import UnreadHosts
 from coreto.projects.tap.wire.dns import read_lookup
@@ -369,11 +370,7 @@ class Tap:
         self._watchers.connecting.on_refused(flow, self._connections.now)
 
     def _on_own_message(self, message: WireMessage, direction: Direction) -> None:
-        """Take a message that its sender wrote itself: read its Lamport timestamp, and report one that is too low.
-
-        It is too low if it is below the sender's last on this connection, or not above that of a message that it had
-        read.
-        """
+        """Take a message that its sender wrote itself: read its Lamport timestamp, and report one that lags."""
         payload = message.payload
         self._formats.add(payload)
         # A message that the sender has certainly read: the request that it answers, or the last reply on its REQ
@@ -391,15 +388,9 @@ class Tap:
             if self._owners and self._owners.unregistered:
                 self._owners.on_stamp(message.sender, stamp)
             message.sender.last_stamp = stamp
-            sent_before = direction.last_stamped
+            if lag := lag_of(message, found_stamp, direction.last_stamped, read_before, self._lamport):
+                self._watchers.on_lower_stamp(lag.code, message, lag.earlier_stamp, stamp)
             direction.last_stamped = payload
-            if sent_before and sent_before.stamp > stamp and self._lamport.is_above(sent_before, payload, found_stamp):
-                self._watchers.on_lower_stamp("clock_fell", message, sent_before.stamp, stamp)
-            elif read_before and read_before.stamp >= stamp:
-                # The reference need not keep a clock, so it may repeat the request's.
-                is_allowed = read_before.stamp == stamp and message.sender.role not in ("server", "client")
-                if not is_allowed and self._lamport.is_above(read_before, payload, found_stamp):
-                    self._watchers.on_lower_stamp("clock_ignored", message, read_before.stamp, stamp)
 
     def _on_election_topic(self, message: WireMessage) -> None:
         self._departures.check(message.time)  # an election may take less time than there is between two checks

@@ -16,10 +16,11 @@ from coreto.projects.tap.meaning.reading import Meaning
 from coreto.projects.tap.message import VISITOR, Host, WireMessage
 from coreto.projects.tap.table.clocks import ClockRow
 from coreto.projects.tap.table.follows import FollowsRow
+from coreto.projects.tap.table.lamport import LamportRow
 from coreto.projects.tap.table.reference import ListedRow, RankRow
 from coreto.projects.tap.table.replicas import ChannelsRow, LacksRow
 from coreto.projects.tap.table.row import Comparison, TableRow
-from coreto.projects.tap.table.traffic import LamportRow, ReceiptsRow, RefusedRow
+from coreto.projects.tap.table.traffic import ReceiptsRow, RefusedRow
 
 COLUMN_ROLES = ("server", "reference", "client")
 """The roles that get a column, in order. A broker or a proxy only passes messages on."""

@@ -1,4 +1,4 @@
-"""The rows that count messages: `lamport` stamps that lag, `receipts` of one post, and `refused` requests."""
+"""The rows that count messages: `receipts` of one post, and `refused` requests."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class _Count:
     """The latest odd message, or the first of all while there is none."""
 
 
-class _CountingRow(TableRow):
+class CountingRow(TableRow):
     """A row whose cells say how many of a program's messages were odd."""
 
     roles: ClassVar[tuple[str, ...]] = ("server", "reference", "client")
@@ -63,17 +63,6 @@ class _CountingRow(TableRow):
         self.cells = {host: Cell(one.odd, one.time, one.message, one.total) for host, one in self._counts.items()}
 
 
-class LamportRow(_CountingRow):
-    """Counts the Lamport timestamps that break the rule. No time can settle those, so each is a finding at once."""
-
-    name = "lamport"
-    related_codes = ("clock_fell", "clock_ignored")
-
-    def compare(self, servers: Sequence[Host], now: float) -> Comparison:
-        self._update_cells()
-        return Comparison(bool(self.cells), {host for host, cell in self.cells.items() if cell.value})
-
-
 @dataclass(slots=True)
 class _Streak:
     """A server's refusals of one kind of request, since it last accepted one."""
@@ -86,7 +75,7 @@ class _Streak:
     last_time: float = 0.0
 
 
-class RefusedRow(_CountingRow):
+class RefusedRow(CountingRow):
     """Counts the refusals that each program gets, and looks for a server that refuses what the others accept."""
 
     name = "refused"
