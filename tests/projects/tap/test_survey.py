@@ -15,6 +15,7 @@ from coreto.projects.tap.layout import SocketId
 from coreto.projects.tap.message import UNOWNED, Host
 from coreto.projects.tap.survey.programs import join_sockets
 from coreto.projects.tap.survey.sockets import ObservedSocket
+from tests.projects.tap.group import ADDRESSES, Group
 from tests.projects.tap.systems import HERE, moved, plain_proxy
 from tests.support.captures import BEGAN, BROKER, CLIENTS, ROLES, SERVERS, System, Wire, command, pcap
 
@@ -289,3 +290,28 @@ def test_nameless_sockets_that_may_belong_to_a_named_server_are_no_program():
     request = drawn.socket("REQ", first_port, voted=drawn.socket("REQ", second_port))
     programs = drawn.programs()
     assert [programs[socket].is_socket for socket in (server, worker, request)] == [False, True, True]
+
+
+@pytest.mark.parametrize(("has_ended", "count"), [(True, 1), (False, 2)], ids=["restart", "namesake"])
+def test_runs_of_a_server_are_one_program_unless_they_overlap(has_ended, count, tmp_path):
+    wire = Wire()
+    for run in ("first", "second"):
+        near, far = wire.connect(HERE, "REQ", HERE, "REP", 5559)
+        for _beat in range(3):
+            near.send(b"", msgpack.packb({"op": "heartbeat", "name": "s1", "node": run}))
+            far.send(b"", msgpack.packb({"status": "ok"}))
+            wire.wait(1)
+        if has_ended:
+            near.close()
+        wire.wait(1)
+    (tmp_path / "run.pcap").write_bytes(pcap(wire.packets))
+    assert [host.sockets for host in read_capture(tmp_path / "run.pcap").hosts()].count(("REQ",)) == count
+
+
+def test_snapshot_brings_the_repeated_texts_that_its_author_got_through_a_loose_socket(tmp_path):
+    group = Group(requests_per_second=3, text="oi").work(6).kill("s3").work(6)
+    group.mistakes.add("no catching up")
+    group.start("s3")._publish("s1", b"replica", op="replicate", source="s1", room="geral", texts=group.texts)
+    group.work(18)
+    (tmp_path / "run.pcap").write_bytes(pcap(moved(group.wire.packets, HERE, HERE, ADDRESSES.values())))
+    assert read_capture(tmp_path / "run.pcap").summary().findings == []

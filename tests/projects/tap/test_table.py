@@ -257,3 +257,17 @@ def test_table_is_split_to_fit_a_narrow_terminal(language):
     assert len(parts) > 1
     assert max(map(len, lines)) <= 50
     assert [column.label for part in parts for column in part.columns[1:]] == list(table.programs)
+
+
+def test_list_says_nothing_about_two_servers_of_one_name():
+    class Namesakes(Group):
+        def ask(self, asker, asked, request, reply):
+            if asker == "s3" and "name" in request:
+                request = request | {"name": "s2"}
+            if "servers" in reply:
+                reply = {"servers": reply["servers"][:2]}
+            super().ask(asker, asked, request, reply)
+
+    group = Namesakes().work(4)
+    summary = tapped(group.wire).summary()
+    assert list(values(summary, "listed").values()) == [True, None, None]

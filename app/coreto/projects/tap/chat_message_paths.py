@@ -211,7 +211,9 @@ class Posts:
         counts = _text_counts(hop)
         if BINARY in counts or hop.format == "bytes":
             self.note_hidden_copies()
-        for text, count in self._posted_texts(counts).items():
+        posted_texts = self._posted_texts(counts)
+        is_snapshot = sum(posted_texts.values()) > 1
+        for text, count in posted_texts.items():
             same_text = list(self._by_text[text]) if text else []
             # Count the arrival even on a known route: two servers' sockets may have been taken for those of one.
             for post in same_text[-1:]:
@@ -220,12 +222,15 @@ class Posts:
                 if route not in same_text[0].routes_by_server.get(hop.receiver, ()):
                     yield same_text[0]
                 continue
-            # Each step narrows the candidates. The first two are skipped if they would leave none.
+            # Each step narrows the candidates. The first two are skipped if they would leave none. A
+            # snapshot also has what its author got through a loose socket; a single copy is of its author's own post.
             in_named_channel = [
                 post for post in same_text if post.channel in counts or post.channel == hop.topic
             ] or same_text
             known_to_author = [
-                post for post in in_named_channel if hop.author in post.routes_by_server
+                post
+                for post in in_named_channel
+                if hop.author in post.routes_by_server or (is_snapshot and post.last_loose_arrival)
             ] or in_named_channel
             not_yet_received = [
                 post for post in known_to_author if route not in post.routes_by_server.get(hop.receiver, ())

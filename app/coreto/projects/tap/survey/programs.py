@@ -17,7 +17,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field
-from itertools import filterfalse
+from itertools import filterfalse, product
 from typing import NamedTuple
 
 from coreto.projects.tap.conversations import BRIEF_SOCKETS
@@ -101,6 +101,7 @@ class _SocketJoiner:
         self._join_by_ports()
         self._join_by_mention(names)
         self._join_by_own_topic(names)
+        self._join_runs()
         self._join_workers()
         self._place_leftovers()
         self._place_listeners()
@@ -255,6 +256,28 @@ class _SocketJoiner:
                 own_topics = socket.topics & clients.keys()
                 if len(own_topics) == 1:
                     self._join(socket, clients[own_topics.pop()])
+
+    def _join_runs(self) -> None:
+        """Join the runs of a server that has restarted. They give the same name, but their clocks and other values,
+        such as their ports, differ."""
+        runs: list[_SocketGroup] = []
+        for group in filter(self._is_registered, self._distinct_groups()):
+            earlier = next((run for run in runs[:TOGETHER_MAX] if self._are_runs_of_one_server(run, group)), None)
+            if earlier is None:
+                runs.append(group)
+            else:
+                self._absorb(earlier, group)
+
+    def _are_runs_of_one_server(self, first: _SocketGroup, second: _SocketGroup) -> bool:
+        if self._introductions(first).isdisjoint(self._introductions(second)):
+            return False
+        if first.sockets[0].id.machine != second.sockets[0].id.machine:
+            return False
+        lasting = [[socket for socket in group.sockets if socket.sent > 1][:TOGETHER_MAX] for group in (first, second)]
+        return all(lasting) and not any(
+            self._purpose(socket) == self._purpose(other) and _overlap(socket, other)
+            for socket, other in product(*lasting)
+        )
 
     def _join_workers(self) -> None:
         """Join a named server that opens a socket for each request with the socket on which it answers the broker.
@@ -435,11 +458,14 @@ class _SocketJoiner:
         if not self._may_merge(small, large):
             return False
         if small is not large:
-            large.sockets += small.sockets
-            large.in_other_programs |= small.in_other_programs
-            large.names |= small.names
-            self._groups.update(dict.fromkeys(small.sockets, large))
+            self._absorb(large, small)
         return True
+
+    def _absorb(self, group: _SocketGroup, part: _SocketGroup) -> None:
+        group.sockets += part.sockets
+        group.in_other_programs |= part.in_other_programs
+        group.names |= part.names
+        self._groups.update(dict.fromkeys(part.sockets, group))
 
     # The result.
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from itertools import combinations
 
@@ -89,11 +90,12 @@ class ListedRow(TableRow):
             return
         # Some references keep a dead server on the list, and mark it.
         has_marks = any(leaf.value is False or says("down", str(leaf.value)) for leaf in listed_leaves)
-        for host in self._hosts.all:
-            if host.role != "server" or not host.alias:
-                continue
+        servers = [host for host in self._hosts.all if host.role == "server" and host.alias]
+        alias_counts = Counter(host.alias for host in servers)
+        for host in servers:
             is_listed = host.name in names
-            if has_marks and not host.is_running:
+            is_ambiguous = alias_counts[host.alias] > 1  # the list cannot show which of the two it means
+            if is_ambiguous or (has_marks and not host.is_running):
                 self.cells.pop(host, None)
             elif is_listed or host is not reply.receiver:  # some lists leave out the server that asked
                 self._note(host, Cell(is_listed, reply.time, reply.id))
