@@ -18,7 +18,7 @@ import windows
 
 ROOT = Path(__file__).resolve().parents[1]
 WORK = ROOT / ".cache" / "package"
-PYTHON_MIN = (3, 15)
+PYTHON_MIN = (3, 14)
 
 DESCRIBES = ("setup.cfg", "pyproject.toml", "setup.py")
 """Files that say what has to be installed."""
@@ -28,7 +28,7 @@ def main() -> int:
     """Prepare, and hand over; return the exit status."""
     arguments = sys.argv[1:]
     if sys.version_info < PYTHON_MIN:
-        print("The packaged programs are built with Python 3.15 or newer.", file=sys.stderr)
+        print("The packaged programs are built with Python 3.14 or newer.", file=sys.stderr)
         return 1
     if "--windows" in arguments and not windows.is_possible():
         print("The programs for Windows are built with Wine, micromamba and ld: install them.", file=sys.stderr)

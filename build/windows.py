@@ -15,7 +15,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 HOME = ROOT / ".cache" / "windows"
 PREFIX = HOME / "wine"
-BUILD_VERSION = "3.15"
+BUILD_VERSION = "3.14"
 """The version of Python with which the hosted workflow builds."""
 PACKAGES = ("colorama", "pefile", "pywin32-ctypes", "tzdata")
 """Packages that others need on Windows only, which pip cannot know on Linux."""

@@ -11,7 +11,7 @@ set outside=py -3
 if defined PYTHON set outside="%PYTHON%"
 
 if exist "%inside%" goto install
-%outside% -c "import sys; sys.exit(sys.version_info < (3, 15))"
+%outside% -c "import sys; sys.exit(sys.version_info < (3, 14))"
 if errorlevel 1 goto no_python
 %outside% -m venv "%root%\.venv"
 if errorlevel 1 exit /b 1
@@ -26,5 +26,5 @@ copy /y setup.cfg "%stamp%" >nul
 exit /b 0
 
 :no_python
-echo Coreto needs Python 3.15 or newer: https://www.python.org/downloads/ 1>&2
+echo Coreto needs Python 3.14 or newer: https://www.python.org/downloads/ 1>&2
 exit /b 1

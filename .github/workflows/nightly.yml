@@ -39,7 +39,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: python:3.15-bookworm
+      image: python:3.14-bookworm
       options: --privileged --init # the tests make network namespaces
     steps:
       - uses: actions/checkout@v6

@@ -31,7 +31,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
-      image: python:3.15-bookworm
+      image: python:3.14-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
@@ -68,14 +68,14 @@ jobs:
       - name: Let git read a checkout that belongs to the runner's user
         if: matrix.container
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v3 # build/find-python fetches Python 3.15 with it
+      - uses: mamba-org/setup-micromamba@v3 # build/find-python fetches Python 3.14 with it
         if: matrix.container
         with:
           init-shell: none
       - uses: actions/setup-python@v6
         if: ${{ !matrix.container }}
         with:
-          python-version: "3.15"
+          python-version: "3.14"
       - name: Build what was tagged
         if: github.ref_type == 'tag'
         run: scripts/release

@@ -18,7 +18,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.15"
+          python-version: "3.14"
       - run: scripts/lint
 
   suite:
@@ -29,7 +29,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     container:
-      image: python:3.15-bookworm
+      image: python:3.14-bookworm
       options: --privileged --init # the tests make network namespaces, and start a container engine
     steps:
       - uses: actions/checkout@v6
@@ -47,10 +47,10 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { system: windows-latest, python: "3.15" }
-          - { system: macos-latest, python: "3.15" }
+          - { system: windows-latest, python: "3.14" }
+          - { system: macos-latest, python: "3.14" }
           - { system: ubuntu-24.04, python: "3.x" } # the newest Python
-          - { system: ubuntu-24.04, python: "3.15", oldest: true }
+          - { system: ubuntu-24.04, python: "3.14", oldest: true }
     runs-on: ${{ matrix.system }}
     timeout-minutes: 30
     env:
@@ -79,7 +79,7 @@ jobs:
       fail-fast: false
       matrix:
         system: [windows-latest, macos-latest, macos-15-intel, ubuntu-24.04]
-        python: ["3.15"]
+        python: ["3.14"]
     runs-on: ${{ matrix.system }}
     timeout-minutes: 30
     steps:
@@ -94,7 +94,7 @@ jobs:
       fail-fast: false
       matrix:
         system: [windows-latest, macos-latest, macos-15-intel, ubuntu-24.04]
-        python: ["3.15"]
+        python: ["3.14"]
     runs-on: ${{ matrix.system }}
     timeout-minutes: 15
     defaults:

@@ -13,7 +13,7 @@ import pytest
 from coreto.cli.viewing.journal_output import header
 from coreto.journal.file import read_journal, write_journal
 from coreto.journal.new_file import PICTURE_BEGIN
-from tests.cli.test_output_guard import EARLIER_REPORTS, flags_by_command
+from tests.cli.outputs import EARLIER_REPORTS, flags_by_command
 from tests.compatibility.released_files import FILES
 from tests.journal.examples import JOURNAL
 from tests.support.captures import System, pcap

@@ -22,7 +22,7 @@ PLATFORMS = {
 }
 
 
-@pytest.mark.parametrize("python", ["3.15"])
+@pytest.mark.parametrize("python", ["3.14"])
 @pytest.mark.parametrize("system", PLATFORMS)
 def test_every_dependency_has_a_wheel(tmp_path, system, python):
     settings = configparser.ConfigParser(interpolation=None)

@@ -11,7 +11,7 @@ from pathlib import Path
 import windows
 from tests.support.own_network import enter_own_network
 
-VERSION = "3.15"
+VERSION = "3.14"
 """The oldest Python that Coreto supports. On Windows its clocks move in steps."""
 PREFIX = windows.HOME / "wine-for-tests"
 """Not that of the build: one process makes the sockets for a whole prefix, in the network in which it has started."""

@@ -1,12 +1,11 @@
 // lite.mjs BROKER PROXY SERVER: uses every service once and prints the results as one line of JSON.
 // It speaks with msgpack-lite: 64-bit integers go out as such and come back as objects, not as numbers.
 
-import int64 from "int64-buffer";
+import { Int64BE, Uint64BE } from "int64-buffer";
 import msgpack from "msgpack-lite";
 import { Request, Subscriber } from "zeromq";
 
 const codec = msgpack.createCodec({ preset: true, int64: true });
-const { Uint64BE, Int64BE } = int64;
 const TRIES = 100;
 
 class Chat {

@@ -18,6 +18,7 @@ const ANSWERS = {
 };
 
 async function enteredPhone(answers) {
+  sessionStorage.clear(); // each phone is a new tab
   const paths = [];
   const talk = new Talk(async (path) => (paths.push(path), answers[path]), ignore);
   const failure = await talk.enter("ana");

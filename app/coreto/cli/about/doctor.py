@@ -220,7 +220,7 @@ def _nearest_existing(path: Path) -> Path:
     return next((candidate for candidate in (path, *path.absolute().parents) if candidate.exists()), path)
 
 
-PYTHON_MIN = (3, 15)
+PYTHON_MIN = (3, 14)
 LIBZMQ_MIN = (4, 3)
 """The oldest version whose ZMTP heartbeats and ROUTER_MANDATORY work as Coreto needs them."""
 YEAR_MIN = 2025

@@ -1,7 +1,8 @@
 """`coreto diagram`, `plot` and `export`: convert a journal into a picture, or into the format of another program.
 
 A capture is converted into a journal, and several files are merged. A `Window` is the period to show. The output path
-"-" means standard output.
+"-" means standard output. The tap, the web server and the code that draws are imported only where they are used,
+because loading them takes longer than a short export.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from coreto.cli.working_line import WorkingLine
 from coreto.journal.event import Event
 from coreto.journal.events_on_disk import between
 from coreto.journal.file import VERSION, Header, JournalReader
+from coreto.journal.merge import merge
 from coreto.journal.new_file import picture_path, write_new, write_new_parts
 from coreto.journal.tapped_events import is_tapped
 from coreto.journal.traffic_events import Sent
@@ -50,17 +52,6 @@ from coreto.views.picture.windows import (
     window_around,
     window_of_last_events,
 )
-lazy from coreto.cli.projects.tap import journal_of
-lazy from coreto.journal.merge import merge
-lazy from coreto.views.picture.coordinates import place_diagram
-lazy from coreto.views.picture.draw import plot_svg
-lazy from coreto.views.picture.layout import lay_out
-lazy from coreto.views.picture.panels import PANELS, PANELS_DEFAULT
-lazy from coreto.views.picture.plot import COLUMNS_DEFAULT, RANGE_COLUMNS, write_sparklines
-lazy from coreto.views.picture.series import series_of
-lazy from coreto.views.picture.svg import write_svg
-lazy from coreto.views.picture.text import write_text
-lazy from coreto.web.hosting.journal_page import page_parts, warn_if_truncated
 
 PAGE_REFUSES = ("--from", "--around", "--last", "--lanes", "--kinds", "--entry", "--channel")
 COMMANDS_WITH_FINDINGS = ("tap", "check")
@@ -74,7 +65,7 @@ def run_pictures(options: argparse.Namespace) -> int:
         captures = [path for path in paths if is_capture(path)]
         if not captures and _is_whole_export(options):
             return _export_in_one_pass(paths[0], options)
-        capture_journals = [journal_of(captures, options)] if captures else []  # it shows its own progress
+        capture_journals = [_read_captures(captures, options)] if captures else []  # it shows its own progress
         with WorkingLine() as progress_line:
             file_journals = [_read(path, progress_line) for path in paths if path not in captures]
             headers, journals = zip(*file_journals, *capture_journals, strict=True)
@@ -110,6 +101,12 @@ def _refuse_flags_without_effect(options: argparse.Namespace) -> None:
         raise CommandError(_("Only a picture has a title: add --svg FILE, or remove --title."), USAGE)
 
 
+def _read_captures(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
+    from coreto.cli.projects.tap import journal_of
+
+    return journal_of(paths, options)
+
+
 def _read(path: Path, progress_line: WorkingLine) -> tuple[Header, Sequence[Event]]:
     header, events = read_as_far_as_possible(path, progress_line, in_place=True)
     if not events:
@@ -118,6 +115,11 @@ def _read(path: Path, progress_line: WorkingLine) -> tuple[Header, Sequence[Even
 
 
 def _diagram(events: Sequence[Event], options: argparse.Namespace, progress_line: WorkingLine) -> int:
+    from coreto.views.picture.coordinates import place_diagram
+    from coreto.views.picture.layout import lay_out
+    from coreto.views.picture.svg import write_svg
+    from coreto.views.picture.text import write_text
+
     selection = select_events(events, _filters(events, options, default_window(events)))
     progress_line.end()
     picture = lay_out(selection, options.title or _("What happened, message by message"))
@@ -129,6 +131,11 @@ def _diagram(events: Sequence[Event], options: argparse.Namespace, progress_line
 
 
 def _plot(events: Sequence[Event], options: argparse.Namespace, progress_line: WorkingLine) -> int:
+    from coreto.views.picture.draw import plot_svg
+    from coreto.views.picture.panels import PANELS, PANELS_DEFAULT
+    from coreto.views.picture.plot import COLUMNS_DEFAULT, RANGE_COLUMNS, write_sparklines
+    from coreto.views.picture.series import series_of
+
     panels = options.only or PANELS_DEFAULT
     _require_among(panels, PANELS)
     window = _window(events, options, whole_window(events))
@@ -156,6 +163,8 @@ def _plot(events: Sequence[Event], options: argparse.Namespace, progress_line: W
 
 def _export(header: Header, events: Sequence[Event], options: argparse.Namespace, progress_line: WorkingLine) -> int:
     if options.format == "page":
+        from coreto.web.hosting.journal_page import page_parts, warn_if_truncated
+
         window = _window(events, options, whole_window(events))
         shown_events = between(events, -math.inf, window.until)
         warn_if_truncated(shown_events, progress_line.say)
