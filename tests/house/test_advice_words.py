@@ -10,8 +10,14 @@ from babel.messages.pofile import read_po
 from coreto.cli.commands import COMMANDS, flags_of
 from coreto.cli.parser import HELP_FLAGS
 from coreto.commands.handlers import BY_NAME, command_named
-from coreto.texts.flag_advice import advised_flags, offering, usable_advice
+from coreto.texts.flag_advice import offering, usable_advice
 from tests.support.advice import CATALOGUE
+
+
+def advised_flags(sentence):
+    """Those in backticks do not count: they belong to the command there."""
+    return re.findall(r"(?<![\w-])--[a-z][a-z-]*", re.sub(r"`[^`]*`", "", sentence))
+
 
 APP = Path(__file__).parents[2] / "app/coreto"
 SHELL_COMMAND = re.compile(r"`coreto(?: ([^`]*))?`")
@@ -65,7 +71,12 @@ def test_client_errors_that_suggest_a_flag_have_a_fallback_wording_without_it():
         tree = ast.parse(source if re.search(r" --[a-z]", source) else "")
         choices = [call for call in ast.walk(tree) if isinstance(call, ast.Call)]
         choices = [call for call in choices if ast.unparse(call.func) == "usable_advice"]
-        guarded = {sentence for call in choices for wording in call.args[:-1] for sentence in sentences_in(wording)}
+        guarded = {
+            sentence
+            for call in choices
+            for sentence in sentences_in(call.args[0])
+            if set(advised_flags(sentence)) == set(ast.literal_eval(call.keywords[0].value))
+        }
         unguarded += [
             sentence for sentence in sentences_in(tree) if advised_flags(sentence) and sentence not in guarded
         ]
@@ -75,4 +86,4 @@ def test_client_errors_that_suggest_a_flag_have_a_fallback_wording_without_it():
 @pytest.mark.parametrize(("command", "shown"), [("admin", "Add --join CODE."), ("chat", "Ask `coreto key --json`.")])
 def test_error_advice_suggests_only_flags_that_the_running_command_accepts(command, shown):
     with offering(flags_of(command)):
-        assert usable_advice("Add --join CODE.", "Ask `coreto key --json`.") == shown
+        assert usable_advice("Add --join CODE.", "Ask `coreto key --json`.", needs=("--join",)) == shown

@@ -80,7 +80,8 @@ same(level(cluster(3, { source: { hasParts: false } })), "healthy 4 4");
 same(level(cluster(3, { source: { hasParts: false }, down: ["s1"] })), "degraded 3 4");
 // A socket that the tap could not match to a program is not counted.
 const tapped = cluster(3, { source: { hasParts: false }, down: ["s1"] });
-for (const name of ["REQ:45352", "PUB:55610", "client:60942"]) tapped.roles[name] = { name, life: "up", isSocket: name !== "client:60942" };
+for (const name of ["REQ:45352", "PUB:55610", "client:60942"])
+  tapped.roles[name] = { name, life: "up", isSocket: name !== "client:60942" };
 same(level(tapped), "degraded 4 5");
 
 // A fault in both directions is listed once.

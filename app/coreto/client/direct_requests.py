@@ -240,6 +240,7 @@ def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshak
                         address=address,
                     ),
                     _("{address} is a port for the cluster's own programs: use a port for clients.", address=address),
+                    needs=("--join",),
                 ),
                 "refused",
             )
@@ -253,7 +254,6 @@ def _ms_until(deadline: float) -> int:
 
 
 def _closed_error(address: str) -> UnreachableError:
-    # `usable_advice` takes the first wording whose flags the running command has.
     return UnreachableError(
         usable_advice(
             _(
@@ -262,6 +262,7 @@ def _closed_error(address: str) -> UnreachableError:
                 address=address,
             ),
             _("{address} closed the connection. Check that this is a port for clients.", address=address),
+            needs=("--join",),
         ),
         "silence",
     )
@@ -276,6 +277,7 @@ def _no_answer_error(address: str) -> UnreachableError:
                 address=address,
             ),
             _("No response from {address}: is the program running there?", address=address),
+            needs=("--host", "--reference"),
         ),
         "silence",
     )

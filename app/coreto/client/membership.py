@@ -291,6 +291,7 @@ def _candidates(live_servers: Sequence[ListedServer]) -> Sequence[ListedServer]:
                     "reference that was started by `coreto reference`, and give its address with --reference."
                 ),
                 _("This reference lists servers without their addresses, so Coreto cannot connect to them."),
+                needs=("--reference",),
             ),
             "refused",
         )

@@ -56,7 +56,7 @@ def execute(session: ChatSession, line: str) -> Result:
     except FAILURES as error:
         if isinstance(error, ClientError) and error.code in OUTAGES and session.chat.may_need_json:
             advice = _("If your server reads only JSON, restart it and run this chat with --encoding json.")
-            error.args = (usable_advice(f"{error} {advice}", str(error)),)
+            error.args = (usable_advice(f"{error} {advice}", str(error), needs=("--encoding",)),)
         is_unknown_command = command_of(line) is None
         # The next line may answer "Did you mean …?", or be meant for the person whom the command didn't reach.
         if session.is_at_terminal and (is_unknown_command or command_of(line) is BY_NAME["message"]):
