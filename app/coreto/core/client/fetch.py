@@ -41,7 +41,7 @@ class Lane(msgspec.Struct, eq=False):
     """When the next request may leave."""
 
 
-class HistoryRequest(NamedTuple):
+class HistoryRequest(msgspec.Struct, frozen=True):
     """One `history` request. An inbox numbers them from 1."""
 
     number: int

@@ -17,8 +17,9 @@ that the cluster works. For example, when the coordinator hangs:
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from math import inf
+from operator import attrgetter
 from typing import NamedTuple
 
 from coreto.core.client.fetch import NO_HISTORY, HistoryRequest, Lane, Poll
@@ -144,13 +145,10 @@ class FetchSchedule:
             for lane in (lanes.urgent, lanes.routine):
                 lane.free_at = min(lane.free_at, now)
 
-    def _groups(self) -> Iterator[tuple[Lanes, Collection[Topic]]]:
+    def _groups(self) -> list[tuple[Lanes, Collection[Topic]]]:
         if self._options.fetches_together:
-            yield self._common_lanes, self._topics
-            return
-        for topic in self._topics:
-            if topic.last_seq != NO_HISTORY:
-                yield topic.lanes, (topic,)
+            return [(self._common_lanes, self._topics)]
+        return [(topic.lanes, (topic,)) for topic in self._topics if topic.last_seq != NO_HISTORY]
 
     # When a request is due.
 
@@ -226,13 +224,14 @@ class FetchSchedule:
         if lane.is_unanswered and lane.is_linear:
             for topic in topics:
                 topic.on_linear_failure(lane.number)
-        behind = [topic for topic in topics if topic.is_behind]
-        if self._options.asks_coordinator_first:
-            is_linear = any(topic.hint_index for topic in behind)
-        else:
-            is_linear = any(topic.is_hint_doubted for topic in behind)
-        # Under a rate limit, save requests: add all other topics, so that this one serves as a routine request too.
-        rest = [] if self._options.is_local else [topic for topic in topics if not topic.is_behind]
+        behind, rest, is_linear = [], [], False
+        for topic in topics:
+            if topic.is_behind:
+                behind.append(topic)
+            elif not self._options.is_local:  # under a rate limit, let this request serve as a routine one too
+                rest.append(topic)
+            if topic.is_hint_doubted or (topic.hint_index and self._options.asks_coordinator_first):
+                is_linear = True
         request = self._request(lane, behind, rest, now, is_linear=is_linear)
         lane.asks_about_all = self.reads_others and len(request.fetches) == len(topics)
         return request
@@ -243,12 +242,12 @@ class FetchSchedule:
         """Of `wanted`, the topic that has waited longest comes first: only the first is sure to find room in the
         reply."""
         self.request_count += 1
-        wanted.sort(key=lambda topic: topic.served_in)
+        wanted.sort(key=attrgetter("served_in"))
         wanted[0].served_in = self.request_count
         lane.number = self.request_count
         lane.sent_at = now
         lane.is_linear = is_linear
         lane.is_unanswered = True
         lane.free_at = now + FETCH_TIMEOUT
-        fetches = tuple(topic.position() for topic in wanted + rest)
+        fetches = tuple(map(Topic.position, wanted + rest))
         return HistoryRequest(lane.number, fetches, now, is_linear, lane)

@@ -113,8 +113,8 @@ class Inbox:
         has_more = page.more and first.after != LATEST
         if others:
             self.schedule.reads_others = other_pages is not None
-        if other_pages is None:
-            self._on_others_ignored(request, others, page.index)
+            if other_pages is None:
+                self._on_others_ignored(request, others, page.index)
         for fetch, other_page in zip(others, other_pages or (), strict=False):
             if other_page is None:
                 self._on_no_news(request, fetch, page.index)
@@ -136,7 +136,7 @@ class Inbox:
         if page.more:
             return
         # We do not know which of our hints and requests came before it, so it counts as older than all.
-        self._on_page(request._replace(number=0, is_linear=False), fetch, page)
+        self._on_page(msgspec.structs.replace(request, number=0, is_linear=False), fetch, page)
 
     # Output.
 
