@@ -115,7 +115,9 @@ class AddressError(ExplainedError):
 
     def __str__(self) -> str:
         # `coreto up` has no flags for the addresses of single roles.
-        return _(self._message, flag=usable_advice(self.flag, "--base-port", needs=(self.flag,)), **self._fields)
+        return _(
+            self._message, flag=usable_advice(self.flag, "--base-port", needs=self.flag.split()[:1]), **self._fields
+        )
 
 
 def make_context() -> Context:
