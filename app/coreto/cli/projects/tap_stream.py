@@ -44,7 +44,7 @@ from coreto.web.projects.project_page import ProjectPage
 EXAMPLE = "sudo tcpdump -i any -U -w - | coreto tap -"
 UNREAD_BYTES_MAX = 8 << 20
 """When this much waits to be decoded, the pipe is not read, and tcpdump may lose packets."""
-GARBAGE_OBJECTS = 50_000
+GARBAGE_OBJECTS = 300_000
 """The garbage collector's threshold. Messages make few reference cycles, so collecting as often as usual only costs
 time."""
 BATCH_BYTES = 256 << 10
