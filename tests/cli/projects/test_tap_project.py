@@ -15,6 +15,7 @@ from tests.support.engine import left_behind
 from tests.support.ports import free_base_port
 from tests.support.program import COMMAND, environment, run
 from tests.support.tapping import SECONDS, Tapping
+from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
 ROOT = Path(__file__).parents[3]
@@ -159,7 +160,8 @@ def test_tap_removes_containers_left_by_a_killed_run_but_not_those_of_a_live_run
             killed.ask("/status")
             (dead,) = set(killed.runs()) - {alive}
             killed.process.kill()
-        assert f"{dead}-idle" in left_behind(engine, dead)
+        wait_until(lambda: f"{dead}-idle" not in left_behind(engine, dead), "the container is removed", SECONDS)
+        assert left_behind(engine, dead), "its network stays until the next run"
         with Tapping(folder / "compose.yaml", tmp_path, "--no-page", "--seconds", "0.1") as new:
             assert new.process.wait(SECONDS) == 0
         assert (left_behind(engine, dead), living.runs()) == ([], [alive])

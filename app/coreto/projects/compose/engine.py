@@ -121,6 +121,16 @@ class Engine:
         except OSError as error:
             raise ComposeError(_("Docker reports: {reason}", reason=error.strerror)) from None
 
+    def remove_containers_at_exit(self, label: str) -> subprocess.Popen[bytes] | None:
+        """Start a shell that removes the containers with this label once its input closes, as it does when Coreto is
+        killed. Return None on Windows, which has no such shell."""
+        if sys.platform == "win32":
+            return None
+        script = 'read -r line; "$0" rm --force --volumes $("$0" ps --all --quiet --filter "label=$1")'
+        return self.spawn(
+            "-c", script, self._program, label, program="/bin/sh", stdin=subprocess.PIPE, stdout=subprocess.DEVNULL
+        )
+
     def compose_without_environment(self, *arguments: str | Path, folder: Path) -> str:
         """Run a command of Compose that needs no engine, such as `config`.
 

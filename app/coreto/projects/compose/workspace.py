@@ -2,7 +2,8 @@
 
 A run creates and locks a folder in the user's cache before it creates anything in the engine, where everything is
 labelled with the folder's name. The OS releases the lock however Coreto exits. An unlocked folder therefore belongs to
-a dead run: the next run removes everything with that label, then the folder.
+a dead run: the next run removes everything with that label, then the folder. Containers must not run until
+then, so a waiting shell, the *guard*, removes them as soon as Coreto is killed.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import contextlib
 import os
 import secrets
 import shutil
+import subprocess
 import time
 from pathlib import Path
 
@@ -18,7 +20,7 @@ import platformdirs
 
 from coreto.launcher.data.folder_lock import FolderLock
 from coreto.projects.compose import helper_image
-from coreto.projects.compose.engine import ComposeError, Engine
+from coreto.projects.compose.engine import ComposeError, Engine, kill_command
 from coreto.projects.compose.plan import RUN_LABEL
 from coreto.store.files import make_folder
 from coreto.texts import _
@@ -40,6 +42,7 @@ class Workspace:
         self.path = path
         self.name = path.name
         self._lock = FolderLock(path / "lock")
+        self._guard: subprocess.Popen[bytes] | None = None
 
     @classmethod
     def open(cls, engine: Engine) -> Workspace:
@@ -57,6 +60,7 @@ class Workspace:
         except OSError as error:
             sentence = _("The folder {folder} cannot be used: {reason}", folder=home, reason=error.strerror)
             raise ComposeError(sentence) from None
+        workspace._guard = engine.remove_containers_at_exit(f"{RUN_LABEL}={workspace.name}")
         for other in others:
             with contextlib.suppress(OSError, ComposeError):  # a third run was faster, or a later one will succeed
                 if not other._lock.is_held() and other._lock.take():
@@ -70,6 +74,9 @@ class Workspace:
             self._remove_files()
         finally:
             self._lock.release()
+            if self._guard is not None:
+                with self._guard:
+                    kill_command(self._guard)
         shutil.rmtree(self.path, ignore_errors=True)
 
     def _remove_from_engine(self) -> None:
