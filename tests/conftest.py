@@ -50,7 +50,7 @@ for number in filter(None, (signal.SIGINT, getattr(signal, "SIGHUP", None))):
 collect_ignore = []
 if sys.platform != "linux":  # no network namespaces, no /proc
     collect_ignore += ["networks", "packaging/test_programs.py", "packaging/test_windows.py", "faults/test_leaks.py"]
-    collect_ignore += ["cli/teaching/test_simulate_stopped.py"]
+    collect_ignore += ["cli/teaching/test_simulate_stopped.py", "walks"]
 if sys.platform == "win32":  # no SIGHUP, no pseudo terminals, no limit on open files
     collect_ignore += ["launcher/program/test_signals.py", "packaging/test_launchers.py", "net/test_files.py"]
 

@@ -1,12 +1,6 @@
 """`coreto up` in a terminal, with its page open, and a probe that records the truth all the time."""
 
-import fcntl
-import os
-import pty
 import re
-import struct
-import subprocess
-import termios
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -15,7 +9,6 @@ from dataclasses import replace
 from itertools import pairwise
 from secrets import token_hex
 
-import pyte
 import zmq
 
 from coreto.client.errors import ClientError
@@ -27,10 +20,9 @@ from tests.screens.truth import Truth, ask_all, injected_faults, passed_through,
 from tests.support.pages import ShownCluster
 from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.program import COMMAND, END_SECONDS, environment
+from tests.support.terminal import Terminal
 from tests.support.waiting import wait_until
 
-ROWS, COLUMNS = 300, 400
-"""Large, so that nothing wraps or scrolls."""
 BASE_PORT, FIRST_SERVER_PORT, REFERENCE_PORT = 5555, 5600, 5560
 PROBE_SECONDS = 0.3
 ANSWER_SECONDS = 1.0
@@ -38,43 +30,19 @@ ANSWER_SECONDS = 1.0
 PROMPT = "prof>"
 
 
-class Terminal:
+class Prompt(Terminal):
     def __init__(self, command, folder):
-        self._keyboard, terminal = pty.openpty()
-        fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", ROWS, COLUMNS, 0, 0))
-        variables = environment() | {"HOME": str(folder), "TERM": "xterm", "CORETO_LANG": "en", "BROWSER": "true"}
-        streams = dict.fromkeys(("stdin", "stdout", "stderr"), terminal)
-        self.process = subprocess.Popen(command, env=variables, cwd=folder, start_new_session=True, **streams)
-        os.close(terminal)
-        self._screen = pyte.Screen(COLUMNS, ROWS)
-        self._screen.write_process_input = self.type
-        self._lock = threading.Lock()
         self.lines = []
         """The lines above the status line, each with the time at which it has appeared."""
         self.status_line = ""
-        threading.Thread(target=self._read, daemon=True).start()
+        variables = environment() | {"HOME": str(folder), "TERM": "xterm", "CORETO_LANG": "en", "BROWSER": "true"}
+        super().__init__(command, env=variables, cwd=folder)
 
-    def type(self, text):
-        with suppress(OSError):
-            os.write(self._keyboard, text.encode())
-
-    def _read(self):
-        stream = pyte.ByteStream(self._screen)
-        with suppress(OSError):
-            while data := os.read(self._keyboard, 65536):
-                stream.feed(data)
-                self._note_lines()
-        os.close(self._keyboard)
-
-    def _note_lines(self):
-        row = self._screen.cursor.y
-        if self._line(row).startswith(PROMPT) and " · " in self._line(row - 1):
-            self.status_line = self._line(row - 1)
-            self.lines += [(time.monotonic(), self._line(number)) for number in range(len(self.lines), row - 1)]
-
-    def _line(self, number):
-        cells = self._screen.buffer[number]
-        return "".join(cells[column].data for column in range(max(cells, default=-1) + 1)).rstrip()
+    def _on_drawn(self):
+        row, line = self._screen.cursor.y, self._screen.line
+        if line(row).startswith(PROMPT) and " · " in line(row - 1):
+            self.status_line = line(row - 1)
+            self.lines += [(time.monotonic(), line(number)) for number in range(len(self.lines), row - 1)]
 
 
 class Machine:
@@ -101,7 +69,7 @@ class Machine:
         """Return what the start has printed."""
         command = [*COMMAND, "up", "--data", "data", "--user", "prof", "--channel", "geral", *flags]
         self._is_running = True
-        terminal = self._terminal = Terminal(command, self._folder)
+        terminal = self._terminal = Prompt(command, self._folder)
 
         def has_started():
             return any("http://" in line for _time, line in terminal.lines) or terminal.process.poll() is not None
@@ -129,9 +97,7 @@ class Machine:
         self._closed.set()
         if self._viewer:
             self._viewer.close()
-        with suppress(ProcessLookupError):
-            os.killpg(self._terminal.process.pid, 9)
-        self._terminal.process.wait()
+        self._terminal.close()
         for thread in self._threads:
             thread.join()
         self._context.term()

@@ -1,24 +1,20 @@
-"""The manual's "Your first server" works as printed, and the chat needs no more than the assignment asks for."""
+"""The chat needs no more of the manual's first server than the assignment asks for. tests/walks follows the page."""
 
 import contextlib
 import re
 import shlex
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 from coreto.launcher.config.addresses import BASE_PORT, FOREIGN_BACKEND
 from tests.projects.check.students import require_enclosure
 from tests.support.advice import advised
+from tests.support.first_server import BROKER, CHAT, CODE, SERVER
 from tests.support.program import END_SECONDS, environment
 
 pytestmark = pytest.mark.namespaces  # the page uses the default ports
-
-PAGE = (Path(__file__).parents[3] / "docs/en/first-server.md").read_text("utf-8")
-(CODE,) = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
-BROKER, SERVER, CHAT, CHECK = "".join(re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL)).splitlines()
 
 
 def words_of(command):
@@ -78,16 +74,6 @@ def test_silence_of_a_json_server_names_the_flag(tmp_path):
     with running_server(tmp_path, CODE.replace("except Exception", "except KeyError")):
         chat = run("coreto chat --user ana", tmp_path, "/users\n")
     assert "--encoding json" in chat.stdout
-
-
-def test_check_gives_the_server_a_short_report_without_failures(tmp_path):
-    require_enclosure()
-    (tmp_path / "server.py").write_text(CODE, "utf-8")
-    check = run(CHECK, tmp_path)
-    assert check.returncode == 0, check.stdout
-    assert re.findall(r"(?m)^[✗!~?-] \w+", check.stdout) == []
-    assert "Optional advice: S13" in check.stdout
-    assert len(check.stdout.splitlines()) < 10
 
 
 @pytest.mark.nightly("the checker waits for the server to accept `publish`")
