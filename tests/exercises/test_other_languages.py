@@ -237,7 +237,7 @@ def test_failure_shows_variables_lines_and_what_the_program_prints(language, cap
     line = next(
         number for number, text in enumerate(source.split("\n"), 1) if "eport(" in text and "sender" not in text
     )
-    assert "] olá" in output
+    assert "] olá\n" in output
     assert 'role = "coordinator"' in output
     assert f"line {line}: report(coordinator=1)" in output
     assert "coordinator" in Path("a.html").read_text("utf-8")
@@ -320,3 +320,18 @@ for event in map(json.loads, sys.stdin):
     assert "report(coordinator=1)" in output
     assert "line 0" not in output
     assert "--run" in output
+
+
+@pytest.mark.nightly("builds Java twice")
+def test_java_package_is_ignored_and_a_missing_symbol_is_named():
+    path, source = program("bully", "java")
+    assert first_failure(path, f"package trabalho;{source}", seeds=range(1)) is None
+    _path, source = program("bully", "java", {'send(sender, Values.of("type", "OK"));': "votso = 1;"})
+    assert first_failure(path, source).failure.sentence.endswith("cannot find symbol: variable votso")
+
+
+@pytest.mark.usefixtures("_folder")
+def test_file_in_another_language_is_told_to_pass_its_command(capsys):
+    write_files({"lamport.pl": "my $clock = 0;\n"})
+    assert main(["simulate", "lamport.pl", "--lang", "en"]) != 0
+    assert "--run" in "".join(capsys.readouterr())

@@ -22,7 +22,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import groupby, pairwise
+from operator import attrgetter
 from typing import NamedTuple
 
 from coreto.exercises.explaining.disk_copies import DiskCopies
@@ -83,8 +84,16 @@ def key_events(run: Run, source: str) -> list[Event]:
         return []
     positions = {step: position for position, step in enumerate(run.steps)}
     events = sorted(dict.fromkeys(events), key=lambda event: positions[event.step])
+    events = [event for _step, group in groupby(events, attrgetter("step")) for event in _in_order_of_actions([*group])]
     by_weight = [event for event in events[::-1] if event.is_decisive] + [e for e in events if not e.is_decisive]
     return [event for event in events if event in by_weight[:EVENTS_MAX]]
+
+
+def _in_order_of_actions(events: list[Event]) -> list[Event]:
+    """Sort the events of one step that are actions, such as a store before a send. The others keep their places."""
+    lines = [action.line for action in events[0].step.actions]
+    actions = iter(sorted((event for event in events if event.line in lines), key=lambda e: lines.index(e.line or 0)))
+    return [next(actions) if event.line in lines else event for event in events]
 
 
 class _Teller:

@@ -63,7 +63,7 @@ def build(path: Path, source: str, folder: Path) -> Program:
 
 def line_in(output: str, file_name: str) -> int | None:
     """Return the first line of this file that a compiler's or a runtime's output names."""
-    place = re.search(rf"(?<!\w){re.escape(file_name)}:(\d{{1,6}})", output)
+    place = re.search(rf"(?<!\w){re.escape(file_name)}(?::| line )(\d{{1,6}})", output)
     return int(place[1]) if place else None
 
 
@@ -101,6 +101,8 @@ def _build_java(_path: Path, source: str, folder: Path) -> Program:
     declaration = re.search(r"^public\s+(?:\w+\s+)*?class\s+(\w+)", source, re.MULTILINE)
     declaration = declaration or re.search(r"\bclass\s+(\w+)\s+extends\s+Node\b", source)
     name = declaration[1] if declaration and declaration[1] != "Node" else "Solution"
+    # An IDE adds a package, in which the class would not find `Node`. The line numbers stay.
+    source = re.sub(r"^package [\w.]+;", "", source, count=1, flags=re.MULTILINE)
     (folder / f"{name}.java").write_bytes(source.encode(errors="replace"))
     options = [f"-J{option}" for option in _JAVA_OPTIONS]
     options += ["-proc:none", "-encoding", "UTF-8", "-cp", ".", "-nowarn", "-XDstringConcat=inline"]
@@ -122,6 +124,8 @@ def _compile(command: Sequence[str], folder: Path | None, file_name: str) -> Non
     errors = re.findall(rf"{re.escape(file_name)}:\d+(?::\d+)?: (?:error: )?(.*(?:\n\t.*)*)", done.stdout)
     errors += re.findall(r"^SyntaxError: (.*)", done.stdout, re.MULTILINE)
     reason = " ".join((errors[0] if errors else done.stdout).split())
+    if reason == "cannot find symbol" and (symbol := re.search(r"^ +symbol: +(.*)", done.stdout, re.MULTILINE)):
+        reason += f": {symbol[1].strip()}"
     sentence = _("{tool} cannot compile this: {reason}", tool=command[0], reason=excerpt(reason, ERROR_CHARACTERS_MAX))
     raise FailureError(Failure("syntax", sentence, line=line_in(done.stdout, file_name)))
 

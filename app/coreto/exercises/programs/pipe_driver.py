@@ -103,7 +103,7 @@ class PipeDriver(Driver):
             return failure._replace(evidence=(step,))
         if reply.error is None:
             return None
-        sentence = _("Your code raised {error}", error=excerpt(reply.error, ERROR_CHARACTERS_MAX))
+        sentence = _("Your code raised {error}", error=excerpt(" ".join(reply.error.split()), ERROR_CHARACTERS_MAX))
         return Failure("exception", sentence, (step,), reply.line)
 
     def crash(self) -> None:

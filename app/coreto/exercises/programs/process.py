@@ -12,12 +12,13 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from pathlib import Path
 from typing import NoReturn
 
 import msgspec
 import psutil
 
-from coreto.exercises.programs.languages import ERROR_CHARACTERS_MAX, line_in
+from coreto.exercises.programs.languages import ERROR_CHARACTERS_MAX, language_of, line_in
 from coreto.exercises.programs.protocol import LINE_BYTES_MAX, MARK, VERSION, Greeting, Program, Progress
 from coreto.exercises.trace import NO_ANSWER, NOT_JUDGED, Failure
 from coreto.exercises.workers.limits import MIB, SAMPLE_SECONDS, Limits
@@ -135,7 +136,8 @@ class ProgramProcess:
             if printed:
                 self._output.append(printed[:ERROR_CHARACTERS_MAX])
                 if self._on_output:
-                    self._on_output(printed.decode(errors="replace"))
+                    # What follows an unfinished line may come from another node.
+                    self._on_output(printed.decode(errors="replace") + ("\n" if mark else ""))
             if mark and rest.startswith(_PROGRESS_START):
                 with suppress(msgspec.DecodeError):
                     self._running_line = msgspec.json.decode(rest, type=Progress).running_line or self._running_line
@@ -151,7 +153,10 @@ class ProgramProcess:
         output = b"".join(self._output).decode(errors="replace")
         if self._limit_failure:
             return self._limit_failure._replace(line=self._running_line)
-        lines = _ERROR_LINE.findall(output) or output.strip().splitlines()[-1:] or [_("it printed nothing")]
+        printed_lines = output.strip().splitlines()
+        lines = _ERROR_LINE.findall(output)
+        lines = lines or [line for line in printed_lines if line_in(line, self._program.file_name)]
+        lines = lines or printed_lines[-1:] or [_("it printed nothing")]
         # A runtime may quote the code before the error, as Node.js does.
         reason = next((line for line in lines if not line.startswith((" ", "\t"))), lines[0]).strip()
         sentence = _(
@@ -191,11 +196,12 @@ class ProgramProcess:
             return limits.total_failure()
         if waited_seconds > SILENCE_SECONDS and busy_seconds < IDLE_SHARE * waited_seconds:
             sentence = _(
-                "The program is waiting, and has not answered for {seconds} s. A handler can't wait: set a timer "
-                "instead. In a library, begin each answer with `@coreto `, and flush it.",
-                seconds=f"{SILENCE_SECONDS:g}",
+                "The program is waiting, and has not answered for {seconds} s.", seconds=f"{SILENCE_SECONDS:g}"
             )
-            return Failure(NO_ANSWER, sentence)
+            advice = [_("A handler can't wait: set a timer instead.")]
+            if language_of(Path(self._program.file_name)) is None:
+                advice.append(_("In a library, begin each answer with `@coreto `, and flush it."))
+            return Failure(NO_ANSWER, " ".join([sentence, *advice]))
         return None
 
     def _members(self) -> list[psutil.Process]:
@@ -239,4 +245,6 @@ def _start(program: Program) -> subprocess.Popen[bytes]:
     except OSError as error:
         name = os.path.basename(program.command[0])  # noqa: PTH119 -- it may be no valid path
         sentence = _("{program} cannot be started: {reason}", program=name, reason=reason_of(error))
+        if isinstance(error, PermissionError):
+            sentence = _("{program} is not executable: name its interpreter in --run.", program=name)
         raise ProgramError(Failure(NOT_JUDGED, sentence)) from None

@@ -93,7 +93,7 @@ def check_life(solution: ProgramSolution, judge: Judge, run: Run, life: Life) ->
             return Outcome.RANDOM
         if [in_company[own_step].effects for own_step in own_steps] == expected:
             return Outcome.RANDOM
-    raise sharing_error(in_company[step].line or alone[step].line or None)
+    raise sharing_error(_line_of_difference(in_company[step], alone[step]))
 
 
 def sharing_error(line: int | None = None) -> FailureError:
@@ -106,8 +106,15 @@ def sharing_error(line: int | None = None) -> FailureError:
 
 class _Result(NamedTuple):
     effects: Effects
-    line: int
-    """The line of the step's first action or of its error, or 0."""
+    lines: list[int]
+    """The line of each effect, or 0."""
+
+
+def _line_of_difference(one: _Result, other: _Result) -> int | None:
+    for position, (effect, other_effect) in enumerate(zip_longest(one.effects, other.effects)):
+        if effect != other_effect:
+            return (one if position < len(one.effects) else other).lines[position] or None
+    return None
 
 
 def _replay(solution: ProgramSolution, judge: Judge, lives: list[Life], steps: list[Step]) -> dict[Step, _Result]:
@@ -127,7 +134,7 @@ def _replay(solution: ProgramSolution, judge: Judge, lives: list[Life], steps: l
         computer.time, computer.actions = step.time, []
         failure = driver.handle(step)
         lines = [action.line for action in computer.actions] + [failure.line or 0 if failure else 0]
-        results[step] = _Result([*map(_effect, computer.actions), *([failure.rule] if failure else [])], lines[0])
+        results[step] = _Result([*map(_effect, computer.actions), *([failure.rule] if failure else [])], lines)
     return results
 
 

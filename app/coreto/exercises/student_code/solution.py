@@ -236,6 +236,8 @@ class Solution(Runnable):
             reason = error.msg if isinstance(error, SyntaxError) else error
             version = "{}.{}".format(*sys.version_info)  # the student's Python may be newer than the packaged one
             sentence = _("Python {version} cannot parse this: {reason}", version=version, reason=reason)
+            if Path(file_name).suffix.lower() not in ("", ".py", ".txt", ".ipynb"):
+                sentence = _("This file is not in Python, JavaScript, Go or Java: pass its command with --run.")
             number = getattr(error, "lineno", None)
             if number is None and file_name != self._sources.main_file:
                 number = 1  # so that the failure names the helper

@@ -99,7 +99,7 @@ public abstract class Node {
         public <T> List<T> getList(String name) { return (List<T>) existing(name); }
 
         private Object existing(String name) {
-            if (!containsKey(name)) throw new NoSuchElementException("no \"" + name + "\" in " + this);
+            if (!containsKey(name)) throw new NoSuchElementException("key \"" + name + "\" is missing from " + this);
             return get(name);
         }
     }

@@ -287,6 +287,8 @@ func coretoShown(value reflect.Value, depth int) any {
 			}
 		}
 		return fields
+	case kind == reflect.Map && value.IsNil():
+		return nil
 	case kind == reflect.Map:
 		entries := Values{}
 		for each := value.MapRange(); each.Next(); {
