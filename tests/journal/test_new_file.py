@@ -1,7 +1,11 @@
 """Files for output: an existing file is never overwritten, and the user is told its new name."""
 
 import errno
+import os
+import shutil
 import stat
+from functools import partial
+from pathlib import Path
 
 import pytest
 
@@ -114,3 +118,70 @@ def test_replaced_report_keeps_its_mode_and_its_link(tmp_path):
     (tmp_path / "link").symlink_to(report)
     write_replacing(tmp_path / "link", "new")
     assert (report.read_text(), report.stat().st_mode & 0o777, (tmp_path / "link").is_symlink()) == ("new", 0o640, True)
+
+
+WRITERS = pytest.mark.parametrize(
+    "write", [write_replacing, partial(write_new, notify=print)], ids=["report", "picture"]
+)
+
+
+def failing(number):
+    def fail(*_arguments, **_options):
+        raise OSError(number, os.strerror(number))
+
+    return fail
+
+
+@not_on_windows("Windows has no /dev/fd")
+@WRITERS
+def test_descriptor_that_leads_to_a_file_stays_usable(write, tmp_path):
+    with (tmp_path / "log").open("w+b", buffering=0) as log:
+        write(Path(f"/dev/fd/{log.fileno()}"), DRAWING)
+        log.write(b"after")
+    assert [file.read_text() for file in tmp_path.iterdir()] == [f"{DRAWING}after"]
+
+
+@WRITERS
+def test_file_that_is_mounted_into_a_container_is_rewritten(write, tmp_path, monkeypatch):
+    (path := tmp_path / "a.svg").touch()
+    monkeypatch.setattr(Path, "replace", failing(errno.EBUSY))
+    write(path, DRAWING)
+    assert [file.read_text() for file in tmp_path.iterdir()] == [DRAWING]
+
+
+@pytest.fixture
+def report_in_read_only_folder(tmp_path, monkeypatch):
+    """Modes don't stop root, so the refusals are imitated."""
+    (report := tmp_path / "report.html").write_text("earlier")
+    touch = Path.touch
+    refuse = failing(errno.EACCES)
+    monkeypatch.setattr(
+        Path, "touch", lambda path, *a, **k: (refuse if path.parent == tmp_path else touch)(path, *a, **k)
+    )
+    monkeypatch.setattr(Path, "replace", refuse)
+    return report
+
+
+@pytest.mark.parametrize("text", ["new", "a longer report"])
+def test_writable_report_in_a_read_only_folder_is_rewritten(text, report_in_read_only_folder):
+    write_replacing(report_in_read_only_folder, text)
+    assert report_in_read_only_folder.read_text() == text
+
+
+def test_rewriting_on_a_full_disk_keeps_the_earlier_report(report_in_read_only_folder, monkeypatch):
+    def copy_a_little(source, file):
+        file.write(source.read(2))
+        raise OSError(errno.ENOSPC, "full")
+
+    monkeypatch.setattr(shutil, "copyfileobj", copy_a_little)
+    with pytest.raises(OSError, match="full"):
+        write_replacing(report_in_read_only_folder, "a longer report")
+    assert report_in_read_only_folder.read_text() == "earlier"
+
+
+@pytest.mark.skipif(not hasattr(os, "getuid") or os.getuid() != 0, reason="only root can give a file away")
+def test_report_that_root_replaces_keeps_its_owner(tmp_path):
+    (report := tmp_path / "report.html").touch()
+    os.chown(report, 1234, 1235)
+    write_replacing(report, "new")
+    assert (report.stat().st_uid, report.stat().st_gid) == (1234, 1235)

@@ -12,7 +12,10 @@ import errno
 import filecmp
 import itertools
 import os
+import re
 import shutil
+import sys
+import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -30,6 +33,11 @@ PICTURE = ".svg"
 PICTURE_BEGIN = b'<svg xmlns="http'
 """The first bytes of each picture that Coreto draws."""
 _OTHER_PICTURES = frozenset({".png", ".jpg", ".jpeg", ".gif", ".webp", ".pdf", ".eps", ".ps"})
+_STANDARD_DESCRIPTORS = {"/dev/stdout": 1, "/dev/stderr": 2}
+_NUMBERED_DESCRIPTOR = re.compile(r"(?:/dev|/proc/self)/fd/(\d{1,9})")
+_NOT_REPLACEABLE = frozenset({errno.EACCES, errno.EPERM, errno.EROFS, errno.EBUSY, errno.EXDEV})
+"""A file may be writable although nothing can take its name: its folder is read-only, it is mounted into a container,
+or another program has it open on Windows."""
 
 Notify = Callable[[str], None]
 """Shows the user a sentence about a file that got another name."""
@@ -57,22 +65,26 @@ def complete_file(path: Path, *, private: bool = False, keeps_earlier: Notify | 
     With `keeps_earlier`, a different earlier file is renamed as in `open_new`, and that function is told its new name.
     """
     try:
-        if path.exists() and not path.is_file():  # a pipe or a device cannot be replaced
-            with path.open("wb") as device:
-                yield device
+        if (stream := _open_if_stream(path)) is not None:
+            with stream:
+                yield stream
             return
         target = Path(os.path.realpath(path))
-        with _unfinished_file(target.parent, private=private) as unfinished:
+        with _unfinished_file(target, private=private) as unfinished:
             with unfinished.open("wb") as file:
                 yield file
                 file.flush()
                 os.fsync(file.fileno())  # a network share may report a full disk only now
             if keeps_earlier is None:
+                _inherit_permissions(unfinished, target)
                 _replace(unfinished, target)
             elif not (path.is_file() and filecmp.cmp(path, unfinished, shallow=False)):
                 with unfinished.open("rb") as written:
                     open_new(path, written.read(KIND_BYTES), keeps_earlier, private=private).close()
-                unfinished.replace(os.path.realpath(path))
+                target = Path(os.path.realpath(path))  # if it was a link, that has just been renamed
+                if not private:
+                    _inherit_permissions(unfinished, target)
+                _replace(unfinished, target)
     except OSError as error:
         if error.errno is not None and not isinstance(error, BrokenPipeError):
             error.filename, error.filename2 = str(path), None
@@ -100,31 +112,78 @@ def write_new_parts(path: Path, parts: Iterable[str | bytes], notify: Notify, *,
             file.write(content)
 
 
+def _open_if_stream(path: Path) -> BinaryIO | None:
+    """Open a pipe, a device or a descriptor of this process, none of which can be replaced."""
+    numbered = _NUMBERED_DESCRIPTOR.fullmatch(str(path))
+    descriptor = int(numbered[1]) if numbered else _STANDARD_DESCRIPTORS.get(str(path))
+    if descriptor is not None:  # it may lead to a file, but the caller goes on using the open one
+        return os.fdopen(os.dup(descriptor), "wb")
+    return path.open("wb") if path.exists() and not path.is_file() else None
+
+
 @contextmanager
-def _unfinished_file(folder: Path, *, private: bool) -> Iterator[Path]:
-    """Yield the path of a new hidden file, and remove it afterwards if it is still there."""
-    for leftover in leftovers_in(folder):
-        with suppress(OSError):
-            leftover.unlink()
-    path = folder / f".coreto-{owner_tag()}{os.urandom(4).hex()}.part"
-    path.touch(_PRIVATE if private else _PUBLIC, exist_ok=False)
+def _unfinished_file(target: Path, *, private: bool) -> Iterator[Path]:
+    """Yield the path of a new hidden file, if possible beside `target`. Remove it afterwards if it is still there."""
+    try:
+        path = _create_hidden_file(target.parent, _PRIVATE if private else _PUBLIC)
+    except OSError as error:
+        if error.errno not in _NOT_REPLACEABLE or not target.exists():
+            raise
+        path = _create_hidden_file(Path(tempfile.gettempdir()), _PRIVATE)
     try:
         yield path
     finally:
         path.unlink(missing_ok=True)
 
 
+def _create_hidden_file(folder: Path, mode: int) -> Path:
+    for leftover in leftovers_in(folder):
+        with suppress(OSError):
+            leftover.unlink()
+    path = folder / f".coreto-{owner_tag()}{os.urandom(4).hex()}.part"
+    path.touch(mode, exist_ok=False)
+    return path
+
+
+def _inherit_permissions(finished: Path, target: Path) -> None:
+    """Give a file the mode, group and owner of the one that it replaces, as far as the user and the file system can."""
+    if not target.exists():
+        return
+    target.open("ab").close()  # raises an error if the user has made it read-only
+    if finished.parent != target.parent:  # it will be copied, and stays private until then
+        return
+    with suppress(OSError):
+        shutil.copymode(target, finished)
+    if sys.platform != "win32":
+        with suppress(OSError):
+            os.chown(finished, -1, target.stat().st_gid)
+            os.chown(finished, target.stat().st_uid, -1)
+
+
 def _replace(finished: Path, target: Path) -> None:
-    if target.exists():
-        target.open("ab").close()  # raises an error if the user has made it read-only
-        with suppress(OSError):  # some file systems have no modes
-            shutil.copymode(target, finished)
     try:
         finished.replace(target)
     except OSError as error:
-        if error.errno != errno.EBUSY:
+        if error.errno not in _NOT_REPLACEABLE or not target.exists():
             raise
-        shutil.copyfile(finished, target)  # a file that is mounted into a container can only be rewritten
+        _rewrite(finished, target)
+
+
+def _rewrite(finished: Path, target: Path) -> None:
+    """Copy a file over another. What needs more room is written first, so a full disk leaves the earlier content."""
+    earlier_size = target.stat().st_size
+    with finished.open("rb") as source:
+        source.seek(earlier_size)
+        try:
+            with target.open("ab") as file:
+                shutil.copyfileobj(source, file)
+        except OSError:
+            os.truncate(target, earlier_size)
+            raise
+        source.seek(0)
+        with target.open("r+b") as file:
+            shutil.copyfileobj(source, file)
+            file.truncate()
 
 
 def check_picture(path: Path) -> None:
