@@ -315,3 +315,37 @@ def test_snapshot_brings_the_repeated_texts_that_its_author_got_through_a_loose_
     group.work(18)
     (tmp_path / "run.pcap").write_bytes(pcap(moved(group.wire.packets, HERE, HERE, ADDRESSES.values())))
     assert read_capture(tmp_path / "run.pcap").summary().findings == []
+
+
+def test_restart_of_one_server_does_not_hide_that_the_others_have_different_names():
+    drawn = Drawn()
+    port = drawn.socket("ROUTER")
+    first, earlier_run, later_run = (drawn.socket("DEALER", port) for _socket in range(3))
+    voter = drawn.socket("DEALER", other_port := drawn.socket("ROUTER"), voted=first)
+    bystander = drawn.socket("DEALER", other_port)
+    for socket, name in ((first, "s3"), (earlier_run, "s1"), (later_run, "s1"), (voter, "s2"), (bystander, "s1")):
+        socket.field_values["name"] = name
+        socket.sent = 10
+    earlier_run.ended, later_run.began = 5.0, 6.0
+    programs = drawn.programs()
+    assert programs[voter] != programs[first]
+
+
+@pytest.mark.parametrize(("login", "codes"), [({"user": "ana"}, []), ({}, ["gone"])], ids=["named", "nameless"])
+def test_socket_that_looks_around_before_a_login_is_no_program_that_has_gone(login, codes, tmp_path):
+    wire = Wire()
+    worker, backend = wire.connect(HERE, "REP", HERE, "DEALER", 5556)
+    for request, count in (({"op": "list"}, 8), ({"op": "publish"} | login, 30)):
+        client, frontend = wire.connect(HERE, "REQ", HERE, "ROUTER", 5555)
+        for number in range(count):
+            body = msgpack.packb(request | {"number": number})
+            client.send(b"", body)
+            backend.send(b"route", b"", body)
+            body = msgpack.packb({"status": "ok", "number": number})
+            worker.send(b"route", b"", body)
+            frontend.send(b"", body)
+            wire.wait(0.5)
+        if count == 8:
+            client.close()
+    (tmp_path / "run.pcap").write_bytes(pcap(wire.packets))
+    assert [found.code for found in read_capture(tmp_path / "run.pcap").summary().findings] == codes

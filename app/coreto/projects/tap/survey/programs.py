@@ -17,7 +17,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field
-from itertools import filterfalse, product
+from itertools import combinations, filterfalse, product
 from typing import NamedTuple
 
 from coreto.projects.tap.conversations import BRIEF_SOCKETS
@@ -107,7 +107,7 @@ class _SocketJoiner:
         self._place_listeners()
         self._pool_brief_sockets()
         program_by_id: dict[SocketId, Program] = {}
-        fragments = self._fragments()
+        fragments = self._server_fragments() | self._client_fragments()
         for group in self._distinct_groups():
             program = self._program(group, is_fragment=group in fragments)
             program_by_id |= dict.fromkeys((socket.id for socket in group.sockets), program)
@@ -163,9 +163,11 @@ class _SocketJoiner:
                 socket for socket in senders[:TOGETHER_MAX] if socket.sent > 1 and _overlap(socket, senders[0])
             ]
             for key in sorted({key for socket in senders for key in socket.field_values}):
-                values = [socket.field_values[key] for socket in concurrent if key in socket.field_values]
-                are_distinct = len(set(values)) == len(values) > 1
-                are_words = all(value and not value.isdigit() for value in values)
+                values = {socket: socket.field_values[key] for socket in concurrent if key in socket.field_values}
+                # Two runs of one program have the same name, but are never open together.
+                pairs = [pair for pair in combinations(values, 2) if _overlap(*pair)]
+                are_distinct = bool(pairs) and all(values[first] != values[second] for first, second in pairs)
+                are_words = all(value and not value.isdigit() for value in values.values())
                 is_telling = are_distinct and are_words and purpose.socket_type != "PUB"
                 if not (is_own_name(key) or is_telling):
                     continue
@@ -472,7 +474,7 @@ class _SocketJoiner:
     def _distinct_groups(self) -> list[_SocketGroup]:
         return list(dict.fromkeys(self._groups.values()))
 
-    def _fragments(self) -> set[_SocketGroup]:
+    def _server_fragments(self) -> set[_SocketGroup]:
         """Return the groups that may be further sockets of the servers that give their names to the reference.
 
         They give no name there themselves. Either they only publish, subscribe, and talk to servers or the reference,
@@ -491,6 +493,20 @@ class _SocketJoiner:
         }
         workers = set(filter(_is_worker, groups))
         return (senders | workers) - named
+
+    def _client_fragments(self) -> set[_SocketGroup]:
+        """Return the nameless sockets to the broker that closed while a named client went on with such a socket. That
+        client may have used one to look around before its login, so no program need have ended."""
+        fragments = set()
+        for same_purpose in self._by_purpose.values():
+            clients = list(filter(self._is_broker_client, same_purpose))
+            named_until = max((socket.ended for socket in clients if self._groups[socket].names), default=0.0)
+            fragments |= {
+                self._groups[socket]
+                for socket in filter(self._is_unjoined, clients)
+                if socket.ended < named_until and not self._groups[socket].names
+            }
+        return fragments
 
     def _is_auxiliary(self, socket: ObservedSocket, server_ports: set[Host]) -> bool:
         """Whether a server may have such a socket beside the one on which it answers clients."""
