@@ -387,3 +387,33 @@ def test_capture_without_packets_starts_when_the_first_container_started():
     tap.started("bot", BEGAN)
     tap.exited("bot", 1, BEGAN + 2)
     assert tap.summary().began == BEGAN
+
+
+def client_with_pauses(pauses):
+    """Return traffic in which bia writes after each pause, and then no more."""
+    system = System()
+    for seconds in pauses:
+        system.wire.wait(seconds)
+        system.request("bia", "alfa", "publish", "oi")
+    return without(system, "bia", 120)
+
+
+TYPED = [2.1, 3.4, 1.2, 1.25, 2.8, 1.7, 3.9, 0.8, 2.2]
+
+
+@pytest.mark.parametrize(
+    ("pauses", "name", "is_silent"),
+    [
+        (TYPED, "bia", False),
+        (TYPED + [0.01] * 100, "bia", False),
+        (TYPED, "botelho", False),
+        (TYPED, "bot-2", True),
+        (([1.0, 1.02] * 5 + [10]) * 2, "bia", True),
+        ([0.01] * 400, "bia", True),
+    ],
+    ids=["typed", "pasted", "name with bot", "named a bot", "timer with rests", "without a break"],
+)
+def test_client_is_silent_only_if_it_cannot_be_waiting_for_a_person(pauses, name, is_silent):
+    names = {address: name if old_name == "bia" else old_name for address, old_name in NAMES.items()}
+    found = tapped(client_with_pauses(pauses), names=names).summary().findings
+    assert [one.names for one in found if one.code == "silent"] == [(name,)] * is_silent

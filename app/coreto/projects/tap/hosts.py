@@ -21,6 +21,7 @@ from coreto.projects.tap.formats.payloads import WORD_MAX, is_numbered, is_word,
 from coreto.projects.tap.layout import Layout, Program, SocketId, write_endpoint
 from coreto.projects.tap.meaning.words import says
 from coreto.projects.tap.message import Host, Link, WireMessage
+from coreto.projects.tap.rhythm import Rhythm
 from coreto.projects.tap.wire.zmtp import UNKNOWN_SOCKET
 
 HOSTS_MAX = 256
@@ -178,6 +179,7 @@ class Hosts:
             if message.pattern == "request" and not receiver.is_worker and sender.forwarded_pattern:
                 receiver.is_worker = self.is_stale = True
             return
+        sender.rhythm.on_message(message.time)
         format_name = message.payload.format
         sender.formats[format_name] = sender.formats.get(format_name, 0) + 1
         if sender.forwarded_pattern and sender.forwarded_count * 4 < sender.sent:
@@ -228,6 +230,7 @@ class Hosts:
             host.is_down = host.has_hung_up = False
             host.last_outage = 0.0, 0.0
             host.formats = {}
+            host.rhythm = Rhythm()
         self.is_stale = True
 
     def name_programs(self) -> None:

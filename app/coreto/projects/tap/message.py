@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from coreto.projects.tap.formats.payloads import Payload
+from coreto.projects.tap.rhythm import Rhythm
 
 VISITOR = "coreto"
 """The name of the host from which Coreto itself sends messages into a running project."""
@@ -92,6 +93,7 @@ class Host:
     """When it first connected, and when it last sent a message."""
     longest_pause: float = 0.0
     """The longest time between two of its messages."""
+    rhythm: Rhythm = field(default_factory=Rhythm, repr=False)
     formats: dict[str, int] = field(default_factory=dict)
     """How many of its own messages had each format."""
     connections: int = 0
