@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import tempfile
 import threading
+import weakref
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -30,6 +31,7 @@ class Spool:
 
     def __init__(self, bytes_max: int = FILE_BYTES_MAX) -> None:
         self._file: IO[bytes] = tempfile.TemporaryFile(prefix="coreto-")  # noqa: SIM115 -- closed in `close`
+        self._close_file = weakref.finalize(self, _close_quietly, self._file)  # at the latest, after its last reader
         self._bytes_max = bytes_max
         self._size = 0
         self._lock = threading.Lock()
@@ -78,8 +80,13 @@ class Spool:
         return latest_of(self.events())
 
     def close(self) -> None:
-        with self._lock, suppress(OSError):
-            self._file.close()
+        with self._lock:
+            self._close_file()
+
+
+def _close_quietly(file: IO[bytes]) -> None:
+    with suppress(OSError):
+        file.close()
 
 
 def latest_of(events: Iterable[Event]) -> list[Event]:

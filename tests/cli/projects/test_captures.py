@@ -13,7 +13,10 @@ import pytest
 
 from coreto.cli import main
 from coreto.cli.projects import tap as command
+from coreto.cli.projects import tap_stream
 from coreto.projects.tap import recent_events
+from coreto.projects.tap.corrections import Corrections
+from coreto.projects.tap.files import read_protos
 from coreto.texts import activate
 from tests.support.captures import BROKER, CLIENTS, PROTO, ROLES, SERVERS, System, Wire, pcap, pcapng
 from tests.support.program import start
@@ -324,3 +327,20 @@ def test_commands_for_a_groups_report_work_as_printed(ran, tmp_path, monkeypatch
     election, plot = (Path(name).read_text("utf-8") for name in ("election.svg", "plot.svg"))
     assert ("election" in election, "alfa" in election, "beta" in plot) == (True, True, True)
     assert Path("run.html").stat().st_size > 0
+
+
+def test_run_is_saved_whole_although_a_study_replaces_its_events_meanwhile():
+    data = pcap(System().chat(10).wire.packets)
+    view = tap_stream._LiveView(read_protos([]), Corrections(), has_page=False, has_journal=True)
+    try:
+        view.live.feed(data, 0.0)
+        view._pass_on_events()
+        expected = list(view.saved_events())
+        begun_before = view.saved_events()
+        view.live.finish()  # it reads the capture again
+        begun_meanwhile = view.saved_events()
+        view._pass_on_events()
+        assert len(expected) > 100
+        assert list(begun_before) == list(begun_meanwhile) == expected
+    finally:
+        view.close()

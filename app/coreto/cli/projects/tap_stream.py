@@ -145,7 +145,9 @@ class _LiveView:
 
     def __init__(self, protos: Schema, corrections: Corrections, *, has_page: bool, has_journal: bool) -> None:
         self.page: ProjectPage | None = None
-        self._spool = Spool()
+        self._spool = self._next_spool = Spool()
+        """The spool that is saved, and the one that is written. A new one is saved only once it has caught up, and the
+        earlier one stays open for whoever is still saving it."""
         self._may_be_saved = has_page or has_journal
         self._news = TapNews()
         self._new_events: list[Event] = []
@@ -182,8 +184,7 @@ class _LiveView:
         self._spool.close()
 
     def _start_again(self) -> Sink:
-        self._spool.close()
-        self._spool = Spool()
+        self._next_spool = Spool()
         self._news.start_again()
         if self.page is not None:
             self.page.clear()
@@ -194,7 +195,8 @@ class _LiveView:
         """Deal with the events of a whole batch, which is faster than with each as it is written."""
         events = self._new_events
         if self._may_be_saved:
-            self._spool.record_all(events)
+            self._next_spool.record_all(events)
+        self._spool = self._next_spool
         for event in events:
             if not isinstance(event, Traffic):
                 self._news.record(event)
