@@ -16,6 +16,11 @@ def owner_tag() -> str:
     return f"~{_machine()}-{os.getpid()}~"
 
 
+def is_owner_visible(tag: str) -> bool:
+    """Whether an `owner_tag` is from this computer and container, so that one can see whether its process runs."""
+    return tag.startswith(f"~{_machine()}-")
+
+
 def is_owner_running(tag: str) -> bool:
     """Whether an `owner_tag` names a process that runs on this computer."""
     found = re.fullmatch(rf"~{_machine()}-(\d{{1,9}})~", tag)

@@ -62,7 +62,7 @@ def run_tap(options: argparse.Namespace) -> int:
     paths = [Path(file) for file in (options.place, *options.more)]
     with journal_to(options.journal, "tap") as sink:
         tap = read_captures(paths, options, sink if options.journal else None)
-        print_summary(tap.summary(), options.json)
+    print_summary(tap.summary(), options.json)
     if options.journal:
         say_how_to_open(options.journal)
     return DONE

@@ -70,7 +70,7 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
     engine = Engine.find()
     spool = Spool()
     stack.callback(spool.close)
-    sinks: list[Sink] = [spool.record, stack.enter_context(journal_to(options.journal, "tap"))]
+    sinks: list[Sink] = [spool.record, stack.enter_context(journal_to(options.journal, "tap", is_recording=True))]
 
     def record(event: Event) -> None:
         for sink in sinks:

@@ -14,6 +14,7 @@ from coreto.cli.statuses import USAGE, CommandError
 from coreto.cli.working_line import WorkingLine
 from coreto.journal.event import Event
 from coreto.journal.file import Header, JournalError, JournalReader, open_journal
+from coreto.journal.leftovers import is_owner_visible
 from coreto.texts import _
 
 
@@ -63,5 +64,13 @@ def _warn_of_damage(error: JournalError, progress_line: WorkingLine) -> None:
 
 
 def _warn_if_cut_off(path: Path, header: Header, progress_line: WorkingLine) -> None:
-    if header.is_cut_off:
+    if not header.is_cut_off:
+        return
+    if is_owner_visible(header.unfinished):
         progress_line.say(_("The journal {file} was cut off: it lacks the last events.", file=path))
+    else:
+        sentence = _(
+            "The journal {file} is unfinished: its program was interrupted, or may still be running elsewhere.",
+            file=path,
+        )
+        progress_line.say(sentence)
