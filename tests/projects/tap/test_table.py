@@ -190,6 +190,22 @@ def test_claimants_that_hear_each_other_are_rivals_only_if_neither_turns_to_the_
     assert [finding.code for finding in summary_of(group.work(20)).findings] == codes
 
 
+def test_poll_of_an_unannounced_coordinator_is_not_taken_for_following():
+    group = Group()
+    group.mistakes.add("polls")
+    group.work(5).announce = lambda _name: None
+    summary = summary_of(group.kill("s1").work(20))
+    assert values(summary, "follows")["s2"] != "s3"
+
+
+def test_earlier_claimant_that_goes_on_polling_differs_without_a_finding():
+    group = Group()
+    group.mistakes.add("polls")
+    group.work(3).announce("s2")
+    summary = summary_of(group.work(20))
+    assert [values(summary, "follows")[name] for name in ("s1", "s2")] == ["s1", "s2"]
+
+
 def test_coordinator_that_polls_its_followers_follows_itself():
     group = Group()
     group.mistakes.add("polls")

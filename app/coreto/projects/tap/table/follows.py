@@ -1,7 +1,8 @@
 """The row `follows`: whom each server takes for the coordinator.
 
 A server shows that by announcing or naming a coordinator, or by asking another server for the time. An announcement
-that merely reaches it fills its cell too, but is no ground for a finding: it may never have been read.
+that merely reaches it fills its cell too, but is no ground for a finding: it may never have been read. Nor is
+an old claim whose server still polls the others' clocks: in some systems every server does.
 """
 
 from __future__ import annotations
@@ -46,6 +47,10 @@ class FollowsRow(TableRow):
         self._beliefs: dict[Host, _Belief] = {}
         self._time_requests: dict[Host, deque[_Belief]] = defaultdict(lambda: deque(maxlen=REQUESTS_KEPT))
         self._latest_announced: Host | None = None
+        self._latest_announced_at = 0.0
+        """When the announced coordinator last changed."""
+        self._polled_at: dict[Host, float] = {}
+        """When each server last asked several others for the time, as a Berkeley coordinator does."""
         self._pace = Pace()
 
     def on_announcement(self, hop: WireMessage, announcement: Announcement) -> None:
@@ -54,6 +59,8 @@ class FollowsRow(TableRow):
         if isinstance(coordinator, str):
             return
         if hop.origin is None:
+            if coordinator is not self._latest_announced:
+                self._latest_announced_at = hop.time
             self._latest_announced = coordinator
             how = "claimed" if announcement.is_own else "shown"
             self._beliefs[hop.sender] = _Belief(coordinator, hop.time, hop.id, how)
@@ -82,15 +89,22 @@ class FollowsRow(TableRow):
     def compare(self, servers: Sequence[Host], now: float) -> Comparison:
         rivals = {host for key in self._findings.keys_of("two_coordinators") for host in key.hosts}
         beliefs = {}
+        old_claimants = set()
+        running_count = sum(host.is_running for host in servers)
         for host in servers:
-            self._read_time_requests(host, len(servers), now)
+            self._read_time_requests(host, running_count, now)
             self.cells.pop(host, None)
             belief = self._beliefs.get(host)
             if belief is None or belief.time < host.started or belief.coordinator.is_socket:
                 continue
+            is_outdated = belief.time < self._latest_announced_at and belief.coordinator is not self._latest_announced
+            if belief.how == "shown" and is_outdated:
+                continue
             # A server may step down without a word when it hears of a later claim.
             if belief.how == "claimed" and host is not self._latest_announced and host not in rivals:
-                continue
+                if self._polled_at.get(host, 0.0) < self._latest_announced_at + ROUND_SECONDS:
+                    continue
+                old_claimants.add(host)
             beliefs[host] = belief
             self.cells[host] = Cell(belief.coordinator.name, belief.time, belief.message)
         comparison = Comparison(can_compare(len(beliefs), servers))
@@ -103,6 +117,7 @@ class FollowsRow(TableRow):
             for one, other in combinations(beliefs, 2)
             if beliefs[one].coordinator is not beliefs[other].coordinator
             and not rivals.issuperset((one, other))
+            and old_claimants.isdisjoint((one, other))
             and one not in orphans
             and other not in orphans
         ]
@@ -140,7 +155,14 @@ class FollowsRow(TableRow):
         if latest is None or (belief and belief.time >= latest.time):
             return
         asked = {request.coordinator for request in requests if abs(request.time - latest.time) < ROUND_SECONDS}
-        if len(asked) > 1 or latest.coordinator.is_socket:
+        if len(asked) > 1:
+            self._polled_at[host] = latest.time
+            return
+        if latest.coordinator.is_socket:
+            return
+        # Between two servers, only an announcement tells a follower's request from a coordinator's poll.
+        is_only_peer = server_count <= 2 and latest.coordinator.is_running
+        if is_only_peer and latest.coordinator is not self._latest_announced:
             return
         # A coordinator may poll its only follower, or the only one that it can reach.
         belief_of_asked = self._beliefs.get(latest.coordinator)
