@@ -43,14 +43,14 @@ class Subscription:
     def __init__(
         self,
         client: object,
-        state: SubscriptionState,
+        cursor: SubscriptionState,
         context: Context | None,
         open_reader: Callable[[Context], SubscriptionDriver],
     ) -> None:
-        """`state`: the unread messages, and the position in each topic. `open_reader` makes a new driver for them."""
+        """`cursor`: the unread messages, and the position in each topic. `open_reader` makes a new driver for them."""
         self._client = client
         """Only keeps the client from being garbage collected, and with it the `LocalCluster` that it may belong to."""
-        self._state = state
+        self._state = cursor
         self._guard = SocketGuard(self, context, open_reader)
         self._waiting_tasks: set[AsyncWait] = set()
         self._must_yield = False
