@@ -8,7 +8,7 @@ ASKS_NAME = "Your name?"
 PROTECTS_TEACHER = "Protect the name prof, so that only you can use it? Enter for yes, n for no."
 SHOWS_CODE = "Write down the code for bia, which you need on any other device: CODE (Enter hides it)"
 IN_EMPTY_CHANNEL = "You are in geral, where nobody has written yet."
-IS_UNPROTECTED = "Your name is not protected: anybody can use it. To protect it later, type /protect."
+IS_UNPROTECTED = "Your name is not protected: anybody can use it and read its messages. To protect it, type /protect."
 NAMES_ARE_OPEN = "The people you invite can write under any name that is not protected."
 
 

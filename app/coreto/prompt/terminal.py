@@ -283,7 +283,8 @@ class TerminalPrompt:
         self._days = DateSeparator()
         prompt.app.renderer.clear()
         if type(self._output).__name__ != "Win32Output":  # a legacy console, whose whole buffer `clear` has erased
-            self._output.write_raw(ERASE_SCROLLBACK)
+            # Leave the first row empty. If a prompt is erased from there, tmux saves it, with any code in its banner.
+            self._output.write_raw(f"{ERASE_SCROLLBACK}\r\n")
             self._output.flush()
         prompt.app.invalidate()
 

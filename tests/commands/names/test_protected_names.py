@@ -205,6 +205,16 @@ def test_name_of_a_students_program_is_protected_only_if_she_does_not_decline(re
             program.publish(user, "geral", "do meu programa")
 
 
+def test_protect_off_says_so_if_somebody_else_has_taken_the_name(reachable, terminal, cluster):
+    with connect(cluster, "10.0.0.2") as classmate:
+        classmate.login("ana")
+        ana = terminal("ana", "10.0.0.1")
+        ana.sees(QUESTION)
+        answer(ana, "n", "anybody can use it and read its messages")
+        classmate.protect("ana")
+        answer(ana, "/protect off", "Somebody else has protected the name ana")
+
+
 def test_protect_off_lets_her_program_in_and_protect_brings_her_mail_back(reachable, terminal, cluster):
     ana = terminal("ana", "10.0.0.1")
     code = code_in(ana.sees("Enter hides it"))

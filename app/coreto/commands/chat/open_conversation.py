@@ -79,7 +79,7 @@ def _ask_to_create(session: ChatSession, channel: str) -> Done:
     """The name may be a mistyped person's, and the next text private. So no conversation is open until the yes."""
     session.close_conversation()
     sentences = [_("There is no channel or user '{name}'. Type yes to create it as a public channel.", name=channel)]
-    known_names = {*session.known_names.channels, *session.known_names.users} - {channel}
+    known_names = {*session.chat.channels(), *session.known_names.users} - {channel}  # the channel may be brand new
     if similar_name := nearest(channel, sorted(known_names)):
         sentences.append(_("If you meant {near}, type /join {near}.", near=similar_name))
     create = partial(join, session, channel, is_exact=True)

@@ -22,6 +22,7 @@ from functools import partial
 from typing import Any
 
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
+from coreto.commands.errors import ChatError
 from coreto.commands.interpreter.command_definition import BY_NAME, command_named
 from coreto.commands.irreversible import ask_before_loss
 from coreto.commands.names.dialogue import CodeError, NameRequest, resembles_code
@@ -105,7 +106,7 @@ def _ask_teacher(session: ChatSession, user: str) -> Done:
 
 
 def _unprotected_notice() -> str:
-    return _("Your name is not protected: anybody can use it. To protect it later, type /protect.")
+    return _("Your name is not protected: anybody can use it and read its messages. To protect it, type /protect.")
 
 
 def log_in(session: ChatSession, user: str, typed_code: str) -> tuple[Mapping[str, Any], str]:
@@ -404,6 +405,8 @@ def unprotect(session: ChatSession) -> Done:
 
     if user not in session.chat.protected_names():
         return _leave_open(session, user)
+    if not session.chat.codes.of(user):
+        raise ChatError(_("Somebody else has protected the name {user}. Ask the teacher to free it.", user=user))
     question = _(
         "Open the name {user}? Anybody, including your own program, can then use it and read its new direct messages. "
         "Earlier private messages stay private.",
