@@ -71,6 +71,17 @@ def test_state_that_differs_between_module_loads_is_not_flagged_as_shared_memory
     assert first_failure(solution_text("lamport", edits), range(2)) is None
 
 
+@pytest.mark.parametrize("use", ["copy.copy(Entry(1))", "copy.deepcopy([Entry(1)])", "type(self).__annotations__"])
+def test_what_python_caches_in_an_annotated_class_is_not_shared_memory(use):
+    outside = "import copy, dataclasses\n@dataclasses.dataclass\nclass Entry:\n    term: int\nclass LamportClock("
+    edits = {
+        "class LamportClock(": outside,
+        'exercise = "lamport"': 'exercise = "lamport"\n    clock: int',
+        "self.clock = clock": f"self.clock = clock; {use}",
+    }
+    assert first_failure(solution_text("lamport", edits), range(2)) is None
+
+
 @pytest.mark.nightly("the other tests of correct programs replay only seeds 0 and 1")
 @pytest.mark.parametrize("name", correct_programs())
 def test_correct_solutions_pass_the_node_isolation_check(name):

@@ -174,7 +174,10 @@ class Snapshot:
             strict=False,
         )
         yield from (function.__kwdefaults__ or {}).items()
-        yield from zip(code.co_freevars, function.__closure__ or (), strict=True)
+        cells = zip(code.co_freevars, function.__closure__ or (), strict=True)
+        # A class's annotations are a function whose closure holds the whole namespace of the class. That includes
+        # Python's own caches, such as the one that `copy` adds. `_namespaces` watches the rest.
+        yield from ((name, cell) for name, cell in cells if name != "__classdict__")
 
     def _is_hers(self, kind: type) -> bool:
         return kind.__module__ in self._modules
