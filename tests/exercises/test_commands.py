@@ -133,6 +133,15 @@ def test_quitting_the_debugger_ends_the_command_without_a_verdict(commands):
     assert (finished.returncode, finished.stderr) == (130, "")
 
 
+def test_debugger_sets_a_breakpoint_by_the_path_that_it_prints():
+    path = Path("mine.py").absolute()
+    source = solution_text("lamport", {'self.load("clock", 0)': 'self.load("clock", 0); breakpoint()'})
+    path.write_text(source)
+    line = source.partition("self.clock = clock")[0].count("\n") + 1
+    finished = coreto("simulate", "mine.py", "--seeds", "0", "--level", "1", commands=f"b {path}:{line}\n" + "c\n" * 6)
+    assert f"> {path}({line})" in finished.stdout
+
+
 def test_failure_seen_only_under_the_debugger_is_reported():
     Path("mine.py").write_text(
         solution_text("lamport", {"self.clock = clock": "breakpoint()\n        self.clock = clock"})

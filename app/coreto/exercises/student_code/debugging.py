@@ -105,6 +105,10 @@ def _debugger(monitor: Monitor, terminal: TextIO) -> Any:  # noqa: ANN401 -- the
         def stop_here(self, frame: FrameType) -> bool:
             return frame.f_code.co_filename in monitor.sources and super().stop_here(frame)
 
+        def lookupmodule(self, filename: str) -> str | None:
+            # For `break FILE:LINE`, `pdb` looks on the disk, where the sandbox hides the solution's files.
+            return filename if filename in monitor.sources else super().lookupmodule(filename)
+
         def interaction(self, frame: FrameType | None, traceback: Any) -> None:  # noqa: ANN401 -- differs by version
             with monitor.resting(), redirect_stdout(terminal):
                 super().interaction(frame, traceback)
