@@ -89,6 +89,16 @@ def test_table_replaces_an_earlier_one_but_no_gradebook(lang, excel):
     assert refusals == [False, True, True, True, True]
 
 
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "cp1252", "mac_roman"])
+def test_table_that_a_spreadsheet_saved_in_its_own_encoding_is_replaced(encoding):
+    with speaking("pt"):
+        ours = folder_csv([], {}, excel=True).removeprefix("\ufeff")
+    assert not ours.isascii()
+    Path("notas.csv").write_text(ours, encoding)
+    words, flag, reader = next(case for case in REPORTS if case[1].name == "--csv")
+    assert not is_refused(words, flag, "notas.csv", reader)
+
+
 def test_junit_file_of_another_tool_is_not_replaced():
     pytests = '<?xml version="1.0" encoding="utf-8"?><testsuites><testsuite name="pytest" errors="0" failures="0"'
     Path("results.xml").write_text(pytests)

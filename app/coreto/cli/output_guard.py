@@ -83,7 +83,8 @@ def _is_our_table(beginning: bytes) -> bool:
     from coreto.cli.teaching import class_table
     from coreto.projects.check.reports import tables
 
-    first_line = re.split(r"[\r\n\0]", beginning.decode("utf-8-sig", "replace"))[0]
+    # Accents are left out, because a spreadsheet may have saved the table again in another encoding.
+    first_line = re.split(r"[\r\n\0]", beginning.decode("ascii", "ignore"))[0]
     cells = next(csv.reader([first_line], delimiter=";" if ";" in first_line else ","), [])
     columns = [cell for cell in cells if not _RULE_COLUMN.fullmatch(cell)]
     our_headings = []
@@ -91,7 +92,7 @@ def _is_our_table(beginning: bytes) -> bool:
         our_headings.append(list(headings))
         for lang in LANGUAGES:
             with speaking(lang):
-                our_headings.append([_(heading) for heading in headings.values()])
+                our_headings.append([_(heading).encode("ascii", "ignore").decode() for heading in headings.values()])
     return len(columns) >= _CSV_COLUMNS_MIN and any(columns == ours[: len(columns)] for ours in our_headings)
 
 
