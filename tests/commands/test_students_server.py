@@ -232,6 +232,15 @@ def test_refused_channel_that_the_server_does_not_list_is_not_entered(prompt):
     assert session.open_conversation == ""
 
 
+def test_server_that_echoes_the_requests_fields_is_not_taken_for_coretos(prompt):
+    session, system = prompt(
+        {"users": lambda data: data | {"users": []}, "login": lambda data: data | {"status": "sucesso"}}
+    )
+    execute(session, "/login ana")
+    assert isinstance(execute(session, "oi"), Sent)
+    assert {service for _server, service in system.requests} <= ASSIGNMENT
+
+
 def test_login_is_repeated_once_the_server_is_back(prompt):
     session, system = prompt({"*": from_broker("no_coordinator")})
     assert not has_run(session, "/login ana")

@@ -68,7 +68,8 @@ class Release(NamedTuple):
 
 def kind_of(reply: Mapping[str, Any]) -> ServerKind:
     """Return who has answered a chat request or `status`. Pass an empty reply if it was unreadable."""
-    if "epoch_id" in reply or SERVER_LIST_KEY in reply:
+    has_server_list = isinstance(reply.get(SERVER_LIST_KEY), dict)  # a student's server may echo our request for it
+    if "epoch_id" in reply or has_server_list:
         return "coreto"
     is_from_broker = reply.get("code") in _OUTAGES
     return "unknown" if is_from_broker else "course"
