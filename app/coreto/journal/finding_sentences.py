@@ -98,6 +98,10 @@ FINDINGS = {
     ),
 }
 _CAUSES = {
+    ("clock_ignored", "equal"): N_(
+        "{host}'s Lamport timestamp does not pass the one that it receives: it got {before} from {peer}, and then sent "
+        "{after}."
+    ),
     ("no_delimiter", "wrong_envelope"): N_(
         "{peer}'s REQ socket dropped a message from {host} because the frames before the empty frame did not match "
         "the request's."
@@ -337,7 +341,7 @@ _FIXES = {
     ),
     "clock_fell": (N_("Keep one counter for the whole program, and never assign it a lower value."),),
     "clock_ignored": (
-        N_("When a message arrives, set the counter to the larger of its current value and the received one."),
+        N_("On receiving, set the counter to the larger of its value and the received one. Before sending, add 1."),
     ),
 }
 """The advice for each code, the most specific first. The first sentence whose placeholders all have a value is used."""

@@ -190,6 +190,17 @@ def test_claimants_that_hear_each_other_are_rivals_only_if_neither_turns_to_the_
     assert [finding.code for finding in summary_of(group.work(20)).findings] == codes
 
 
+def test_omitted_channel_stays_reported_when_another_server_turns_out_to_list_one_too():
+    group, events = Group().work(3), []
+    group.channels["s2"].add("nova")
+    group.work(25).channels["s1"].add("nova")
+    group.kill("s2").start("s2").channels["s2"].add("nova")
+    summary = summary_of(group.work(25), events.append)
+    about_s3 = {event.names for event in events if isinstance(event, Found) and event.names[0] == "s3"}
+    assert about_s3 == {("s3", "s2")}
+    assert any("s3 does not list the channel “nova”" in text for text in texts(summary))
+
+
 def test_poll_of_an_unannounced_coordinator_is_not_taken_for_following():
     group = Group()
     group.mistakes.add("polls")

@@ -142,6 +142,8 @@ class ChannelsRow(TableRow):
         self._posts = posts
         self._listed_since: dict[Host, dict[str, float]] = {}
         """The channels in each server's latest list, each with the time since which that server has listed it."""
+        self._reported: dict[Host, tuple[str, Host]] = {}
+        """The channel that each server was last found to omit, and who lists it. Naming another would withdraw that."""
         self._history_shapes: set[Shape] = set()
         """The kinds of requests that have named a channel. Their replies may look like lists, but are about it."""
 
@@ -177,10 +179,12 @@ class ChannelsRow(TableRow):
             if not omissions:
                 continue
             comparison.differing.add(host)
-            since, channel, other = min(omissions, key=lambda omission: omission[:2])
+            still_omitted = [omission for omission in omissions if omission[1:] == self._reported.get(host)]
+            since, channel, other = min(still_omitted or omissions, key=lambda omission: omission[:2])
             settle_seconds = _settle_seconds(self._posts)
             # The other must still list it afterwards too, or the channel may have been deleted.
             if self._posts.copy_count and min(cell.time, cells[other].time) - since >= settle_seconds:
+                self._reported[host] = channel, other
                 fields = {"channel": channel[:WORD_MAX], "seconds": f"{settle_seconds:.0f}"}
                 comparison.cases.append(Case(Key(self.code, (host, other)), since, cell.message, fields))
         return comparison
