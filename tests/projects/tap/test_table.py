@@ -192,9 +192,9 @@ def test_claimants_that_hear_each_other_are_rivals_only_if_neither_turns_to_the_
 
 def test_omitted_channel_stays_reported_when_another_server_turns_out_to_list_one_too():
     group, events = Group().work(3), []
-    group.channels["s2"].add("nova")
-    group.work(25).channels["s1"].add("nova")
-    group.kill("s2").start("s2").channels["s2"].add("nova")
+    group.channels["s1"].add("antiga")
+    group.work(2).kill("s1").channels["s2"].add("nova")
+    group.work(25).start("s1").channels["s1"].add("antiga")
     summary = summary_of(group.work(25), events.append)
     about_s3 = {event.names for event in events if isinstance(event, Found) and event.names[0] == "s3"}
     assert about_s3 == {("s3", "s2")}
