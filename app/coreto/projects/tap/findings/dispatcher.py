@@ -99,8 +99,8 @@ class Watchers:
             return  # it may be a broker or a proxy, of which the capture shows one side
         message.lags_behind = before
         key = Key(code, (message.sender, message.receiver))
-        cause = {"cause": "equal"} if before == after else {}
-        self._findings.add(key, message.time, message.id, before=before, after=after, **cause)
+        cause = "equal" if before == after else "lower"
+        self._findings.add(key, message.time, message.id, before=before, after=after, cause=cause)
 
     def on_connection(self, direction: Direction) -> None:
         self.connecting.on_connection(direction)

@@ -144,6 +144,8 @@ class ChannelsRow(TableRow):
         """The channels in each server's latest list, each with the time since which that server has listed it."""
         self._reported: dict[Host, tuple[str, Host]] = {}
         """The channel that each server was last found to omit, and who lists it. Naming another would withdraw that."""
+        self._list_shapes: dict[Host, Shape] = {}
+        """The kind of request to which each server gave its latest list."""
         self._history_shapes: set[Shape] = set()
         """The kinds of requests that have named a channel. Their replies may look like lists, but are about it."""
 
@@ -151,12 +153,14 @@ class ChannelsRow(TableRow):
         shape = self._meaning.shape(request)
         if shape not in self._history_shapes and self._meaning.names_channel(request):
             self._history_shapes.add(shape)
-            self.cells.clear()
+            for host in [host for host, its_shape in self._list_shapes.items() if its_shape == shape]:
+                self.cells.pop(host, None)
         if shape in self._history_shapes or self._meaning.is_refusal(reply):
             return
         channels = sorted(self._meaning.listed(reply))
         if len(channels) > CHANNELS_MAX:
             return
+        self._list_shapes[reply.sender] = shape
         earlier = self._listed_since.get(reply.sender, {})
         self._listed_since[reply.sender] = {channel: earlier.get(channel, reply.time) for channel in channels}
         self.cells[reply.sender] = Cell(tuple(channel[:WORD_MAX] for channel in channels), reply.time, reply.id)
@@ -164,6 +168,7 @@ class ChannelsRow(TableRow):
     def merge_hosts(self, part: Host, host: Host) -> None:
         super().merge_hosts(part, host)
         move_entry(self._listed_since, part, host)
+        move_entry(self._list_shapes, part, host)
 
     def compare(self, servers: Sequence[Host], now: float) -> Comparison:
         cells = self._current(servers)
@@ -179,12 +184,18 @@ class ChannelsRow(TableRow):
             if not omissions:
                 continue
             comparison.differing.add(host)
-            still_omitted = [omission for omission in omissions if omission[1:] == self._reported.get(host)]
-            since, channel, other = min(still_omitted or omissions, key=lambda omission: omission[:2])
             settle_seconds = _settle_seconds(self._posts)
             # The other must still list it afterwards too, or the channel may have been deleted.
-            if self._posts.copy_count and min(cell.time, cells[other].time) - since >= settle_seconds:
-                self._reported[host] = channel, other
-                fields = {"channel": channel[:WORD_MAX], "seconds": f"{settle_seconds:.0f}"}
-                comparison.cases.append(Case(Key(self.code, (host, other)), since, cell.message, fields))
+            lasting = [
+                (since, channel, other)
+                for since, channel, other in omissions
+                if min(cell.time, cells[other].time) - since >= settle_seconds
+            ]
+            if not lasting or not self._posts.copy_count:
+                continue
+            still_omitted = [omission for omission in omissions if omission[1:] == self._reported.get(host)]
+            since, channel, other = min(still_omitted or lasting, key=lambda omission: omission[:2])
+            self._reported[host] = channel, other
+            fields = {"channel": channel[:WORD_MAX], "seconds": f"{settle_seconds:.0f}"}
+            comparison.cases.append(Case(Key(self.code, (host, other)), since, cell.message, fields))
         return comparison
