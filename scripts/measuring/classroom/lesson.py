@@ -305,12 +305,19 @@ class Lesson:
         deadline = time.monotonic() + CATCH_UP_SECONDS_MAX
         while True:
             screens = self._screens()
-            wrong = sum(not texts or histories.get(channel, [])[-len(texts) :] != texts for channel, texts in screens)
+            wrong = [
+                (number, channel, texts)
+                for number, (channel, texts) in enumerate(screens)
+                if not texts or histories.get(channel, [])[-len(texts) :] != texts
+            ]
             if not wrong or time.monotonic() > deadline:
                 break
             time.sleep(PROMPT_SECONDS)
-        if wrong:
-            self.problems.append(f"{wrong} screens differ from the log")
+        for number, channel, texts in wrong:
+            logged = histories.get(channel, [])[-len(texts) :]
+            lacking = [text for text in logged if text not in texts][-3:]
+            extra = [text for text in texts if text not in logged][-3:]
+            self.problems.append(f"screen {number} differs from the log of {channel!r}: lacks {lacking}, has {extra}")
 
 
 if __name__ == "__main__":
