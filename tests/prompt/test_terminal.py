@@ -285,6 +285,16 @@ def test_commands_typed_before_leaving_are_executed(ana, chat):
     assert [message.message for message in chat.rooms["geral"]] == ["bye"]
 
 
+def test_ctrl_d_at_the_moment_when_quit_finishes_is_no_crash(ana, monkeypatch):
+    def press_ctrl_d_first(outcome):
+        ana._prompt._prompt.app.exit(exception=EOFError)  # as the key does; the prompt ends in the next turn
+        return outcome
+
+    monkeypatch.setattr("coreto.prompt.terminal.for_person", press_ctrl_d_first)
+    ana.types(CTRL_D)
+    ana.leaves()
+
+
 def test_ctrl_d_with_unsaved_votes_asks_and_a_second_one_leaves(ana, control, monkeypatch):
     monkeypatch.setattr(control, "info", lambda: {"unsaved_votes": ["failover"]})
     ana.session.control = control

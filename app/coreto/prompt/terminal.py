@@ -320,8 +320,9 @@ class TerminalPrompt:
         self._write(self._lines_of(for_person(outcome)))
         if isinstance(outcome, Leave):
             self.leave_result = outcome
-            if self._prompt.app.is_running:
-                self._prompt.app.exit(exception=EOFError)
+            app = self._prompt.app
+            if app.is_running and not app.is_done:  # a key or a closed terminal may have just ended the input
+                app.exit(exception=EOFError)
 
     def _lines_of(self, outcome: Result) -> list[Line]:
         view = self._session.display_options
