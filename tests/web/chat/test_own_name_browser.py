@@ -1,5 +1,7 @@
 """A student shares a name with their own program, opens it again, or mistypes it."""
 
+import re
+
 import pytest
 from playwright.sync_api import expect
 
@@ -38,6 +40,28 @@ def test_login_asks_before_it_protects_a_programs_name_and_remembers_a_no(room, 
     log_in_again(phone, "ana")
     program.publish("ana", "geral", "do meu programa")
     phone.sees("do meu programa")
+
+
+@pytest.mark.parametrize("last_cluster", ["", "another class"])
+def test_no_is_remembered_if_the_login_overtakes_the_first_news_of_the_cluster(browser, room, last_cluster):
+    invitation, program = room
+    name = f"fabi{len(last_cluster)}"
+    program.login(name)
+    hold_stream = f"""
+        if (location.host) localStorage.setItem("cluster", "{last_cluster}");
+        const released = new Promise((resolve) => (window.releaseStream = resolve));
+        const send = window.fetch;
+        window.fetch = async (path, options) => (path === "live" && (await released), send(path, options));
+    """
+    with windows(browser) as open_window:
+        phone = open_window(invitation, before=hold_stream)
+        phone.try_name(name)
+        phone.tap("Enter without protection")
+        phone.is_in("# geral")
+        phone.page.evaluate("releaseStream()")
+        expect(phone.page.locator(".chat-here")).to_have_text(re.compile("[1-9]"))  # it comes with the cluster's id
+        log_in_again(phone, name)
+    assert name not in program.protected_names()
 
 
 def test_opened_name_stays_open_and_its_earlier_mail_private(room, phone):

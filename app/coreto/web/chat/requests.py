@@ -54,7 +54,8 @@ class LoginRequest(ChatRequest):
 
 
 def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
-    """Return the `user`, and `has_code` if the name is now protected with the code, which the browser then keeps.
+    """Return the `user`, the `cluster`, and `has_code` if the name is now protected with the code. The browser keeps
+    the code for that cluster.
 
     `partial` means that the servers were too busy to check the user's channels. The browser does that later.
     """
@@ -75,7 +76,10 @@ def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
         reply = chat.login(request.user)  # the teacher's browser needs no code for the teacher's name
         has_code = False
     user = str(reply["user"])
-    answer: JsonObject = {"user": user} | ({"has_code": True} if has_code else {})
+    server_list = chat.directory.latest
+    answer: JsonObject = {"user": user, "cluster": server_list.cluster if server_list else ""}
+    if has_code:
+        answer["has_code"] = True
     try:
         _ensure_channel(chat, user, reply["index"])
     except RefusedError as refusal:

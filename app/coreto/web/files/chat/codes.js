@@ -12,12 +12,12 @@ let cluster = recall("cluster");
 /** @type {string[]} */
 let protectedNames = [];
 
-/** @param {import("./types.js").Lobby} lobby */
-export function useCluster(lobby) {
-  if (!lobby.cluster) return;
-  if (lobby.cluster !== cluster) remember("cluster", lobby.cluster);
-  cluster = lobby.cluster;
-  protectedNames = lobby.protected;
+/** Take the cluster's id from the lobby, or from a login's answer, which may come first. @param {{ cluster?: string, protected?: string[] }} news */
+export function useCluster(news) {
+  if (!news.cluster) return;
+  if (news.cluster !== cluster) remember("cluster", news.cluster);
+  cluster = news.cluster;
+  protectedNames = news.protected ?? protectedNames;
 }
 
 /** The key of the code for a name's next protection: its answer is unknown, or the owner has opened the name. @param {string} user */

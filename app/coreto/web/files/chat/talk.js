@@ -437,6 +437,7 @@ export class Talk {
       this.report(answer);
       return { ...answer, error: this.notice };
     }
+    useCluster(answer);
     if (leavesOpen || codeOf(answer.user)) setLeftOpen(answer.user, !codeOf(answer.user));
     finishSwitch(this, answer.user);
     if (answer.user !== this.user) this.#become(answer.user);
@@ -463,9 +464,10 @@ export class Talk {
       keepCode(unconfirmed(user), (code = made.name_code));
     }
     const answer = await this.ask("enter", { user, name_code: code, protect: true, asks_first: asksFirst });
-    if (answer.has_code) keepCode(answer.user, code);
     // The code of a refused name stays: a request for the name may be waiting with it.
     if (!PASSING.includes(answer.code) && !["name_protected", "name_in_use"].includes(answer.rule)) keepCode(unconfirmed(user), "");
+    useCluster(answer);
+    if (answer.has_code) keepCode(answer.user, code);
     return answer;
   }
 
