@@ -19,7 +19,6 @@ from coreto.client.chat import NetworkChat
 from coreto.commands.written_files import write_parts
 from coreto.core.client.session import Session
 from coreto.core.settings import Settings
-from coreto.embedded.advice import with_arguments_for_flags
 from tests.embedded.programs import run_python
 from tests.support.ports import free_base_port
 
@@ -123,11 +122,6 @@ def test_unreachable_error_suggests_a_python_argument_in_the_api_and_a_flag_in_t
         pytest.raises(UnreachableError, match="--host"),
     ):
         chat.users()
-
-
-def test_api_error_advice_replaces_flags_with_argument_names_except_in_shell_commands():
-    advice = "Use --bind or --data, or run `coreto reset --data x` with --yes."
-    assert with_arguments_for_flags(advice) == "Use `base_port` or `data`, or run `coreto reset --data x` with --yes."
 
 
 def test_timeout_exception_subclasses_timeout_error_and_survives_pickling(ana, room):

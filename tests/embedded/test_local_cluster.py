@@ -63,8 +63,8 @@ def test_embedded_cluster_locks_its_data_folder_and_keeps_it_after_closing(tmp_p
 
 
 def test_embedded_cluster_refuses_a_data_folder_with_unrelated_files(tmp_path):
-    (tmp_path / "thesis.txt").touch()
-    with pytest.raises(ClientError, match=r"contains other files.* with `data`"):
+    (tmp_path / "notes on --data.txt").touch()
+    with pytest.raises(ClientError, match=r"contains other files \(notes on --data.txt\).* with `data`"):
         LocalCluster(data=tmp_path)
 
 

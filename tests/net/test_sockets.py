@@ -20,6 +20,7 @@ from coreto.net.sockets import (
     receive_all,
     send,
 )
+from coreto.texts.flag_advice import offering
 from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAME_BYTES_PEER
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
@@ -49,22 +50,17 @@ def routed(context, address, *, from_clients=False):
 
 
 @pytest.mark.usefixtures("port_stays_busy")
-def test_error_names_the_port_and_the_flag_to_change_if_the_port_is_in_use(context):
+def test_error_for_a_busy_port_names_it_and_the_setting_that_the_user_can_change(context):
     with socket.create_server(("127.0.0.1", 0)) as owner:
         port = owner.getsockname()[1]
         with pytest.raises(AddressError) as caught:
             bound_socket(context, zmq.ROUTER, [f"tcp://127.0.0.1:{port}"], "--frontend")
-    assert str(port) in str(caught.value)
-    assert "--frontend" in str(caught.value)
-    assert "in use" in str(caught.value)
-
-
-def test_error_for_a_busy_address_names_the_flag_given_by_the_caller(context):
-    with socket.create_server(("127.0.0.1", 0)) as owner, pytest.raises(AddressError) as caught:
-        bound_socket(context, zmq.ROUTER, [f"tcp://127.0.0.1:{owner.getsockname()[1]}"], "--frontend")
-    caught.value.flag = "--base-port"
-    assert "--base-port" in str(caught.value)
-    assert "--frontend" not in str(caught.value)
+    assert f"{port} is in use" in str(caught.value)
+    assert str(caught.value).endswith("with `base_port`.")
+    with offering(["--base-port"]):
+        assert str(caught.value).endswith("with --base-port.")
+    with offering(["--base-port", "--frontend"]):
+        assert str(caught.value).endswith("with --frontend.")
 
 
 def test_first_address_is_released_if_the_second_is_busy(context):

@@ -15,6 +15,7 @@ from coreto.net.sockets import AddressError, connected_socket
 from coreto.roles.broker import BrokerRole
 from coreto.roles.role import Shared
 from coreto.texts import Catalogue
+from coreto.texts.flag_advice import offering
 from coreto.wire.broker_messages import Ready, write_backend
 from coreto.wire.envelope import read
 from coreto.wire.log import EPOCH_ZERO
@@ -272,7 +273,7 @@ def test_every_client_gets_an_error_in_time_if_there_are_no_servers(broker, clie
 @pytest.mark.usefixtures("port_stays_busy")
 def test_busy_port_raises_an_error_at_the_start(context, broker, addresses):
     second = BrokerRole(Shared(context, Catalogue("en")), ["inproc://other"], [addresses[1]])
-    with pytest.raises(AddressError, match="--backend"):
+    with offering(["--backend"]), pytest.raises(AddressError, match="--backend"):
         second.start()
 
 

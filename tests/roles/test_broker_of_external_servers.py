@@ -9,6 +9,7 @@ from coreto.net.sockets import AddressError, bound_socket
 from coreto.roles.broker import BrokerRole
 from coreto.roles.role import Shared
 from coreto.texts import Catalogue
+from coreto.texts.flag_advice import offering
 from tests.support.foreign import ForeignServer
 from tests.support.plain import PlainClient
 from tests.support.raw import RawClient
@@ -148,4 +149,5 @@ def test_unrequested_message_from_a_server_is_ignored(context, addresses, client
 def test_error_names_the_flag_to_change_if_an_address_is_in_use(context, launch, addresses):
     with bound_socket(context, zmq.ROUTER, [addresses[1]], "--other"), pytest.raises(AddressError) as caught:
         launch(alone(context, addresses))
-    assert "--foreign-backend" in str(caught.value)
+    with offering(["--foreign-backend"]):
+        assert "--foreign-backend" in str(caught.value)

@@ -17,6 +17,7 @@ from coreto.roles.reference import ReferenceRole
 from coreto.roles.role import Shared
 from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.texts import Catalogue
+from coreto.texts.flag_advice import offering
 from coreto.wire.broker_messages import Ready, write_backend
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Epoch, Position
@@ -263,5 +264,5 @@ def test_port_number_that_leaves_no_room_for_the_peer_port_gives_a_clear_error(g
     addresses = ServerAddresses(
         bind=[address], advertise=address, reference="inproc://r", broker="", proxy="inproc://x", peers={}, key=key
     )
-    with pytest.raises(AddressError, match="--bind"):
+    with offering(["--bind"]), pytest.raises(AddressError, match="--bind"):
         launch(ServerRole("s1", Shared(guarded, Catalogue("en")), addresses, tmp_path / "s1", bootstrap_record()))

@@ -10,6 +10,7 @@ import zmq
 from coreto.net.role_commands import Mark, encode_command
 from coreto.net.sockets import AddressError, connected_socket, receive_all, send
 from coreto.roles.proxy import make_proxy
+from coreto.texts.flag_advice import offering
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
 
@@ -101,7 +102,7 @@ def test_addresses_are_free_after_the_proxy_stopped(context, launch, proxy, addr
 
 @pytest.mark.usefixtures("port_stays_busy")
 def test_busy_port_raises_an_error_in_start(context, proxy, addresses):
-    with pytest.raises(AddressError, match="--xpub"):
+    with offering(["--xpub"]), pytest.raises(AddressError, match="--xpub"):
         make_proxy(context, ["inproc://other"], [addresses[1]], None).start()
 
 

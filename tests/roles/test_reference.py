@@ -12,6 +12,7 @@ from coreto.roles.reference import ReferenceRole
 from coreto.roles.role import HaltError, Shared
 from coreto.store.reference import ReferenceStore
 from coreto.texts import Catalogue
+from coreto.texts.flag_advice import offering
 from coreto.wire.envelope import read_reply
 from tests.support.raw import RawClient
 from tests.support.sockets import free_address
@@ -176,7 +177,7 @@ def test_reference_binds_several_addresses(start, connect):
 def test_busy_port_raises_an_error_at_the_start(start, context, tmp_path):
     address = free_address()
     start(address)
-    with pytest.raises(AddressError, match="--bind"):
+    with offering(["--bind"]), pytest.raises(AddressError, match="--bind"):
         ReferenceRole(Shared(context, Catalogue("en")), [address], tmp_path / "other").start()
 
 

@@ -10,6 +10,7 @@ from coreto.net.sockets import AddressError, bound_socket
 from coreto.roles.role import Shared
 from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.texts import Catalogue, Sentence
+from coreto.texts.flag_advice import offering
 from coreto.wire.envelope import read_reply
 from tests.support.guarded import guarded, key
 from tests.support.raw import RawClient
@@ -72,7 +73,7 @@ def test_client_port_reports_that_there_is_no_coordinator(guarded, key, start):
 
 
 def test_reference_port_65535_is_refused_because_a_second_port_is_needed(guarded, key, start):
-    with pytest.raises(AddressError, match=r"127\.0\.0\.1:65535.*--reference"):
+    with offering(["--reference"]), pytest.raises(AddressError, match=r"127\.0\.0\.1:65535.*--reference"):
         start(reference="tcp://127.0.0.1:65535", key=key)
 
 

@@ -12,6 +12,7 @@ from coreto.net.role_commands import RoleRestarted, encode_command
 from coreto.net.sockets import AddressError, connected_socket
 from coreto.roles.libzmq_proxy import ProxyRole
 from coreto.roles.view import ViewRole
+from coreto.texts.flag_advice import offering
 from coreto.wire.dialect import Dialect, Publications
 from coreto.wire.publication import Publication, write_announcement, write_publication
 from tests.support.sockets import free_address
@@ -171,5 +172,5 @@ def test_error_names_the_flag_to_change_if_an_address_is_in_use(context, launch)
     address = free_address()
     launch(made(context, "text", [address]))
     second = made(context, "json", [address])
-    with pytest.raises(AddressError, match="--bind"):
+    with offering(["--bind"]), pytest.raises(AddressError, match="--bind"):
         second.start()

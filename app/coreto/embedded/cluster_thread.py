@@ -22,7 +22,6 @@ from queue import Empty, Queue, SimpleQueue
 from typing import NamedTuple
 
 from coreto.client.errors import ClientError, ClosedError, new_cancel_token
-from coreto.embedded.advice import with_arguments_for_flags
 from coreto.embedded.forks import closed_in_children
 from coreto.launcher.cluster import Cluster, ClusterOutputs
 from coreto.launcher.config.addresses import ATTEMPTS, OFFSETS, Addresses, claim, free_base_port
@@ -121,7 +120,7 @@ class ClusterThread:
     def check_running(self) -> None:
         self.check_process()
         if self._failure is not None:
-            raise ClientError(with_arguments_for_flags(str(self._failure))) from self._failure.__cause__
+            raise ClientError(str(self._failure)) from self._failure.__cause__
         cancellation.check(self._stop_token)
 
     def request_stop(self) -> None:
@@ -142,7 +141,7 @@ class ClusterThread:
 
     def _on_notice(self, notice: str) -> None:
         self._notices.append(notice)
-        logging.getLogger("coreto").info("%s", with_arguments_for_flags(notice))
+        logging.getLogger("coreto").info("%s", notice)
 
     def _run(self) -> None:
         with ExitStack() as stack:

@@ -12,7 +12,6 @@ from coreto.client.errors import ClientError, RefusedError
 from coreto.commands.errors import NotLoggedInError
 from coreto.commands.interpreter.execute import execute_alone
 from coreto.commands.session import ChatSession
-from coreto.embedded.advice import with_arguments_for_flags
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.cluster import Cluster
 from coreto.net.cancellation import CancelToken, run_cancellable
@@ -49,11 +48,10 @@ class Command:
                 return run_cancellable(partial(self._execute, chat, control), token)
             except NotLoggedInError:
                 raise RefusedError(_('This command needs a user: add user="NAME".')) from None
-            except ClientError as error:
-                error.args = (with_arguments_for_flags(str(error)),)
+            except ClientError:
                 raise
             except ExplainedError as error:
-                raise RefusedError(with_arguments_for_flags(str(error)), error.code) from None
+                raise RefusedError(str(error), error.code) from None
 
     def _execute(self, chat: NetworkChat, control: ControlClient) -> dict[str, Any]:
         session = ChatSession(chat)

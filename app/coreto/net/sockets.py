@@ -31,7 +31,7 @@ from coreto.net.tcp_ports import BUSY_ERRORS, has_overlapping_listener
 from coreto.net.threads import STOP_SECONDS, ThreadGroup
 from coreto.net.zmtp_heartbeats import enable_heartbeats
 from coreto.texts import N_, ExplainedError, _
-from coreto.texts.flag_advice import usable_advice
+from coreto.texts.flag_advice import setting_name
 from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAME_BYTES_PEER
 
 QUEUE_MESSAGES = 1000
@@ -114,10 +114,7 @@ class AddressError(ExplainedError):
         self._fields = fields
 
     def __str__(self) -> str:
-        # `coreto up` has no flags for the addresses of single roles.
-        return _(
-            self._message, flag=usable_advice(self.flag, "--base-port", needs=self.flag.split()[:1]), **self._fields
-        )
+        return _(self._message, flag=setting_name("ports", own_flag=self.flag), **self._fields)
 
 
 def make_context() -> Context:

@@ -15,6 +15,7 @@ from coreto.launcher.data.ownership import is_own_file
 from coreto.launcher.supervision.runner import StartError
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, ServerStore, opened, read_bootstrap_record
+from coreto.texts.flag_advice import offering
 from coreto.wire.log import Config, Entry, Voter
 from tests.support.logs import after, logged
 from tests.support.running import plan
@@ -88,7 +89,7 @@ def test_existing_data_folder_with_an_extra_user_file_is_accepted(folder):
 @pytest.mark.parametrize("path", ["file", "file/data"])
 def test_folder_that_cannot_be_created_gives_an_error(tmp_path, path):
     (tmp_path / "file").write_text("not a folder")
-    with pytest.raises(FolderError, match="--data"):
+    with offering(["--data"]), pytest.raises(FolderError, match="--data"):
         DataFolder(tmp_path / path).take()
     assert (tmp_path / "file").read_text() == "not a folder"
 

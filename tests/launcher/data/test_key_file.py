@@ -10,6 +10,7 @@ import pytest
 from coreto.launcher.data.key_file import KEY_FILE, KeyFileError, keep_key, own_key, own_secret, read_key
 from coreto.net.owner_secret import OwnerSecret
 from coreto.net.security import make_key
+from coreto.texts.flag_advice import offering
 from tests.support.systems import needs_file_modes
 
 pytestmark = pytest.mark.processes
@@ -62,7 +63,7 @@ def test_damaged_key_file_is_refused_and_left_unchanged(tmp_path, content):
 
 
 def test_creating_a_cluster_key_in_a_missing_folder_gives_a_clear_error(tmp_path):
-    with pytest.raises(KeyFileError, match="--data"):
+    with offering(["--data"]), pytest.raises(KeyFileError, match="--data"):
         own_key(tmp_path / "nowhere")
 
 

@@ -7,6 +7,7 @@ import pytest
 from coreto.faults.roles import Pause, Resume
 from coreto.launcher.config import addresses as ports
 from coreto.net.security import PEER_PORT_STEP
+from coreto.texts.flag_advice import offering
 from tests.support.fault_harness import SETTLED_SECONDS, fault_harness
 from tests.support.waiting import wait_until
 
@@ -23,7 +24,7 @@ def test_opening_to_the_network_rolls_back_on_failure_and_keeps_paused_roles_pau
         harness.write()
         harness.do(Pause("s1"))
         port = cluster.description.addresses.base_port + ports.REFERENCE + PEER_PORT_STEP
-        with socket.create_server(("127.0.0.1", port)):
+        with offering(["--base-port"]), socket.create_server(("127.0.0.1", port)):
             cluster.change(opened)
             wait_until(
                 lambda: "--base-port" in " ".join(harness.notices), "the user is told what to do", SETTLED_SECONDS

@@ -62,6 +62,7 @@ from coreto.store.lease_file import LEASE_SUFFIX
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
 from coreto.store.server import FILE_NAME, BootstrapRecord, ServerStore, inspected, opened, read_bootstrap_record
 from coreto.texts import ExplainedError, Sentence, _
+from coreto.texts.flag_advice import setting_name
 from coreto.wire.log import Config, Voter, chain_at
 
 SERVERS = "servers"
@@ -168,7 +169,9 @@ class DataFolder:
         except OSError as error:
             raise FolderError(
                 _(
-                    "The folder {folder} cannot be used ({error}): choose another with --data, or use --ephemeral.",
+                    "The folder {folder} cannot be used ({error}): choose another with {data}, or use {no_data}.",
+                    data=setting_name("data"),
+                    no_data=setting_name("no data"),
                     folder=self.path,
                     error=error.strerror,
                 )
@@ -190,7 +193,8 @@ class DataFolder:
             raise FolderError(
                 _(
                     "The folder {folder} contains other files ({name}) and was left unchanged: choose an empty "
-                    "folder with --data.",
+                    "folder with {data}.",
+                    data=setting_name("data"),
                     folder=self.path,
                     name=other_file.relative_to(self.path),
                 )

@@ -13,6 +13,7 @@ from coreto.net.owner_secret import OwnerSecret
 from coreto.net.security import ClusterKey, KeyCodeError, is_network_trusted, make_key, read_code
 from coreto.store.files import has_modes, make_folder, make_private, move, sync_directory, write_whole
 from coreto.texts import ExplainedError, _
+from coreto.texts.flag_advice import setting_name
 from coreto.texts.user_text import UnreadableError, read_own_file
 
 KEY_FILE = "cluster.key"
@@ -137,7 +138,8 @@ def keep_key(folder: Path, key: ClusterKey, name: str = KEY_FILE) -> None:
     except OSError as error:
         raise KeyFileError(
             _(
-                "The cluster key cannot be saved in {file} ({error}): choose another folder with --data.",
+                "The cluster key cannot be saved in {file} ({error}): choose another folder with {data}.",
+                data=setting_name("data"),
                 file=file,
                 error=error.strerror,
             )

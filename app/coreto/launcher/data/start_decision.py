@@ -32,6 +32,7 @@ from coreto.net.security import is_network_address
 from coreto.store.database import DamagedFileError, StoreError
 from coreto.store.server import LONE_REMEDY, BootstrapRecord
 from coreto.texts import Sentence, _
+from coreto.texts.flag_advice import setting_name
 from coreto.wire.log import Config, Voter, is_majority
 
 
@@ -278,7 +279,8 @@ def _decide_without_servers(contents: FolderContents) -> CreateCluster | RefuseS
         return RefuseStart(
             _(
                 "The servers in {folder} have no data, but its NATS stream may still hold messages, so no new cluster "
-                "was made there. Put the servers' folders back, or choose another folder with --data.",
+                "was made there. Put the servers' folders back, or choose another folder with {data}.",
+                data=setting_name("data"),
                 folder=contents.path,
             )
         )
@@ -341,7 +343,8 @@ def lab_without_servers(folder: Path) -> str:
     return _(
         "The folder {folder} belongs to a lab, and has no usable server. To copy the lab's messages from its other "
         'machines and become its first machine, run `coreto up --take-over HOST --data "{folder}"`, where HOST is a '
-        "machine with a running server. For a new, empty cluster, choose another folder with --data.",
+        "machine with a running server. For a new, empty cluster, choose another folder with {data}.",
+        data=setting_name("data"),
         folder=folder,
     )
 

@@ -33,6 +33,7 @@ from coreto.net.tcp_ports import is_free
 from coreto.net.threads import ThreadGroup
 from coreto.store.files import make_folder, write_whole
 from coreto.texts import ExplainedError, Sentence, _
+from coreto.texts.flag_advice import setting_name
 from coreto.texts.user_text import read_file
 
 if TYPE_CHECKING:
@@ -301,7 +302,8 @@ class LogStream:
             raise NatsError(
                 _(
                     "The NATS servers cannot start, because another program is using their ports ({ports}): stop that "
-                    "program, or choose other ports with --base-port.",
+                    "program, or choose other ports with {base_port}.",
+                    base_port=setting_name("ports"),
                     ports=", ".join(map(str, busy_ports)),
                 )
             )

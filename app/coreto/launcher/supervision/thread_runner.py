@@ -16,6 +16,7 @@ from coreto.net.turn_lock import TurnLock
 from coreto.net.worker import START_SECONDS, Worker
 from coreto.roles.role import HaltError
 from coreto.texts import ExplainedError, _
+from coreto.texts.flag_advice import setting_name
 
 FILES_BASE, FILES_PER_SERVER = 80, 13
 """A single-process cluster needs `FILES_BASE` open files, plus `FILES_PER_SERVER` for each server."""
@@ -40,7 +41,8 @@ class ThreadRunner:
             raise StartError(
                 _(
                     "This system lets the program open only {limit} files, too few for {count} servers: run "
-                    "`ulimit -n 4096` first, or start fewer servers with --servers.",
+                    "`ulimit -n 4096` first, or start fewer servers with {servers}.",
+                    servers=setting_name("servers"),
                     limit=files_max(),
                     count=servers,
                 )
