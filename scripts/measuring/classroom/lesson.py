@@ -288,8 +288,19 @@ class Lesson:
             recovery = max([event.ended, *(write.ended for write in late)]) - event.ended
             duration = event.ended - event.began
             print(f"{event.name:25} {duration:6.1f} s {median(waits):11.3f} s {max(waits):12.2f} s {recovery:17.1f} s")
+            if recovery > RECOVERY_SECONDS_MAX:
+                last_texts = [write.text for write in late if write.ended > event.ended + RECOVERY_SECONDS_MAX]
+                print(f"  {len(last_texts)} writes were late, such as {last_texts[:5]}")
             self.slowest_writes[event.name] = max(waits)
             self.recovery_seconds[event.name] = recovery if writes else math.inf
+
+    def _jump_to_ends(self) -> None:
+        """After an outage, a screen waits at its first unread message until its reader jumps to the end."""
+        self._phones.run("end")
+        button = self._window.page.locator(".chat-to-end")
+        if button.is_visible():
+            print("The browser was waiting at its first unread message.")
+            button.click()
 
     def _check_messages(self) -> None:
         """Each acknowledged message is stored once, and each screen shows the end of its channel without gaps."""
@@ -301,7 +312,7 @@ class Lesson:
         acknowledged = [write.text for write in self._writes if write.is_stored]
         self.acknowledged_count = len(acknowledged)
         self.problems += [f"{text!r} is stored {copies[text]} times" for text in acknowledged if copies[text] != 1]
-        self._phones.run("end")  # a phone waits at its first unread message until its reader jumps to the end
+        self._jump_to_ends()
         deadline = time.monotonic() + CATCH_UP_SECONDS_MAX
         while True:
             screens = self._screens()
