@@ -11,7 +11,9 @@ from tests.core.server.chat_server import ChatServer
 
 
 @pytest.mark.parametrize("bytes_max", [0, 20_000, message_cache.MESSAGE_BYTES_MAX])
-def test_random_history_pages_are_correct_for_any_cache_size(monkeypatch, bytes_max):
+@pytest.mark.parametrize("depth", [0, 20, message_cache.CACHED_DEPTH])
+def test_random_history_pages_are_correct_for_any_cache_size(monkeypatch, bytes_max, depth):
+    monkeypatch.setattr(message_cache, "CACHED_DEPTH", depth)
     monkeypatch.setattr(message_cache, "MESSAGE_BYTES_MAX", bytes_max)
     chat_server, chance = ChatServer(), random.Random(bytes_max)
     for last in range(1, 201):
@@ -41,6 +43,18 @@ def test_repeated_reads_use_the_message_cache_and_still_exclude_hidden_messages(
     assert (read(), fetched) == ((20, 20), {chat_server.node.chat.applied})
     chat_server.send("moderate", action="hide", user="ana")
     assert read() == (0, 0)
+
+
+def test_reading_old_history_does_not_evict_the_newest_messages(monkeypatch):
+    monkeypatch.setattr(message_cache, "MESSAGE_BYTES_MAX", 30_000)
+    monkeypatch.setattr(message_cache, "CACHED_DEPTH", 20)
+    chat_server = ChatServer()
+    for _ in range(200):
+        chat_server.publish("oi")
+    newest = chat_server.send("history", channel="geral", limit=20)["messages"]
+    assert len(chat_server.send("history", channel="geral", after=0, limit=150)["messages"]) == 150
+    monkeypatch.delattr(message_cache, "EntryReader")
+    assert chat_server.send("history", channel="geral", limit=20)["messages"] == newest
 
 
 @pytest.mark.parametrize("text", ["oi", "😀" + "a" * 2000])

@@ -26,6 +26,9 @@ from coreto.wire.names import comparable
 
 MESSAGE_BYTES_MAX = 3 * 1024 * 1024
 """Enough for about 5,000 short messages: the unread counts of 50 channels."""
+CACHED_DEPTH = 1_000
+"""Only this many of a topic's newest messages are cached for `history`. Older ones are read once, by an export or by a
+subscriber that catches up, and would evict the messages that everybody reads."""
 SEARCH_BYTES_MAX = 512 * 1024
 ITEM_BYTES = 400
 """The memory that a cached item needs in addition to its texts."""
@@ -109,6 +112,16 @@ class MessageCache:
                 return
             yield message
 
+    def rows(self, key: str, seqs: range, last_seq: int, log: ReplicatedLog) -> Iterator[dict[str, Any]]:
+        """Like `in_topic`, but yield each `message_row`. `last_seq` is the number of the topic's newest message."""
+        if not seqs or max(seqs[0], seqs[-1]) > last_seq - CACHED_DEPTH:
+            yield from map(CachedMessage.row, self.in_topic(key, seqs, log))
+            return
+        for start in range(0, len(seqs), PREFETCH_MAX):
+            for seq, index, entry in self._read_entries(key, seqs[start : start + PREFETCH_MAX], log):
+                self._work.seconds += ROW_COST
+                yield message_row(seq, index, entry)
+
     def at(self, locations: Iterable[MessageLocation], log: ReplicatedLog) -> Iterator[CachedMessage]:
         reader = EntryReader(log, self._work)
         for seq, index in locations:
@@ -117,17 +130,22 @@ class MessageCache:
     def _load_run(self, key: str, seqs: range, log: ReplicatedLog, after_index: int) -> Iterator[CachedMessage]:
         """Load the first few of these messages, up to the next one that is cached."""
         missing = list(takewhile(lambda seq: self._messages.get((key, seq)) is None, seqs[:PREFETCH_MAX]))
-        after, before = (key, min(missing) - 1), (key, max(missing) + 1)
-        rows = self._tables.scan(
-            "messages", (key,), after=after, before=before, limit=len(missing), reverse=seqs.step < 0
-        )
+        for seq, index, entry in self._read_entries(key, seqs[: len(missing)], log, after_index):
+            yield self._store((key, seq), seq, index, entry)
+
+    def _read_entries(
+        self, key: str, seqs: range, log: ReplicatedLog, after_index: int = 0
+    ) -> Iterator[tuple[int, int, Entry]]:
+        """Yield the seq, the log index and the entry of each message, up to the first one at or below `after_index`."""
+        after, before = (key, min(seqs) - 1), (key, max(seqs) + 1)
+        rows = self._tables.scan("messages", (key,), after=after, before=before, limit=len(seqs), reverse=seqs.step < 0)
         seq_by_index = {}
         for (_key, seq), (index,) in rows:
             seq_by_index[int(index)] = int(seq)
             if int(index) <= after_index:
                 break
         for index, entry in EntryReader(log, self._work).entries(list(seq_by_index)):
-            yield self._store((key, seq_by_index[index]), seq_by_index[index], index, entry)
+            yield seq_by_index[index], index, entry
 
     def _store(self, cache_key: Hashable, seq: int, index: int, entry: Entry) -> CachedMessage:
         command = entry.body

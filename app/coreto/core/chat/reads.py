@@ -327,8 +327,7 @@ def history(request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalog
     stored, available_count = _locate_messages(request, chat, log)
     messages: list[dict[str, Any]] = []
     total_bytes = 0
-    for cached in stored:
-        message = cached.row()
+    for message in stored:
         _withhold_text(message, request.user, chat, catalogue)
         total_bytes += message_bytes(message)
         if total_bytes > ANSWER_BYTES_MAX and messages:
@@ -348,23 +347,24 @@ def _last_seq_up_to(log_index: int, channel: str, chat: Chat) -> int:
     return bisect_right(seqs, wanted_row, key=lambda seq: chat.tables.get("messages", (key, seq)) or ())
 
 
-def _locate_messages(request: History, chat: Chat, log: ReplicatedLog) -> tuple[Iterator[CachedMessage], int]:
-    """Return the messages of a page, and a count that is higher than theirs if there are more. Without `after`, the
+def _locate_messages(request: History, chat: Chat, log: ReplicatedLog) -> tuple[Iterator[dict[str, Any]], int]:
+    """Return the rows of a page, and a count that is higher than theirs if there are more. Without `after`, the
     client wants the last ones, so the newest comes first."""
     # The chat of two users is keyed by log index, so there `after` and `before` are log indexes, and elsewhere seqs.
     if request.peer and any(map(chat.owners.has_changed_hands, (request.user, request.peer))):
         messages = list(islice(visible_messages(request, chat, log), request.limit + 1))
-        return iter(messages[: request.limit]), len(messages)
+        return map(CachedMessage.row, messages[: request.limit]), len(messages)
     if request.peer:
         rows = _scan_page(request, chat, "conversations", tuple(sorted((request.user, request.peer))))
         locations = [MessageLocation(int(seq), int(index)) for (*_pair, index), (seq,) in rows]
-        return chat.messages.at(locations[: request.limit], log), len(locations)
+        return map(CachedMessage.row, chat.messages.at(locations[: request.limit], log)), len(locations)
     topic = request.channel or request.user
-    end = chat.last_seq(topic) + 1
+    last_seq = chat.last_seq(topic)
+    end = last_seq + 1
     if request.before is not None:
         end = min(end, request.before)
     seqs = range(end - 1, 0, -1) if request.after is None else range(max(request.after, 0) + 1, end)
-    return chat.messages.in_topic(chat.messages_key(topic), seqs[: request.limit], log), len(seqs)
+    return chat.messages.rows(chat.messages_key(topic), seqs[: request.limit], last_seq, log), len(seqs)
 
 
 def _scan_page(request: History, chat: Chat, table: str, prefix: Key) -> list[tuple[Key, Value]]:
