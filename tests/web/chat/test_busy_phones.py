@@ -18,10 +18,8 @@ def test_web_login_succeeds_even_if_unread_counts_cannot_be_fetched():
     def places(_user):
         raise RefusedError("busy", "overloaded")
 
-    chat = SimpleNamespace(ask=lambda _service, user: {"user": user, "index": 7}, places=places)
-    chat.directory = SimpleNamespace(latest=SimpleNamespace(cluster="c1"))
-    answer = log_in(SimpleNamespace(chat=chat), LoginRequest(lang="en", user="ana"))
-    assert answer == {"user": "ana", "cluster": "c1", "partial": True}
+    chat = SimpleNamespace(ask=lambda _service, user: {"user": user, "index": 7}, first_places=places)
+    assert log_in(SimpleNamespace(chat=chat), LoginRequest(lang="en", user="ana")) == {"user": "ana", "partial": True}
 
 
 @pytest.mark.parametrize(("chance", "pauses"), [(0, [1000, 2000, 4000]), (1, [3000, 6000, 12000])])

@@ -9,6 +9,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from coreto.client.chat import NetworkChat
+from coreto.client.conversations import PlacesState
 from coreto.client.errors import RefusedError
 from coreto.client.refusals import with_translated_note
 from coreto.commands.chat.ignoring import scan_latest
@@ -118,13 +119,26 @@ def withdraw_name(tab: TabSession, request: OwnNameRequest) -> JsonObject:
 
 
 def _ensure_channel(chat: NetworkChat, user: str, login_index: int) -> None:
-    if any(conversation.joined and not conversation.place.startswith("@") for conversation in chat.places(user).places):
+    # The first reply nearly always decides. The whole list makes the servers count the unread messages of every chat.
+    overview = chat.first_places(user)
+    if overview.partial and not _joined_channels(overview):
+        overview = chat.places(user)
+    if _joined_channels(overview):
         return
     if HOME_CHANNEL not in chat.channels():  # ask first: even a refused creation adds an entry to the log
         with suppress(RefusedError):  # somebody else was faster
             chat.create_channel(HOME_CHANNEL)
     with suppress(RefusedError):  # a user has this name, or the class is closed
         chat.mark_place(user, HOME_CHANNEL, read=login_index, joined=True)
+
+
+def _joined_channels(overview: PlacesState) -> dict[str, int]:
+    """Return the number of the latest message in each channel that the user is in."""
+    return {
+        conversation.place: conversation.seq
+        for conversation in overview.places
+        if conversation.joined and not conversation.place.startswith("@")
+    }
 
 
 def _refuse_stray_code(text: str, own_code: str) -> None:
@@ -166,11 +180,7 @@ def list_conversations(tab: TabSession, request: ConversationsRequest) -> JsonOb
     # unchanged, its subscription stays.
     last_direct_messages = [] if tab.user == request.user else client.history(user=request.user, limit=1)
     overview = client.places(request.user, ignored=request.ignored)
-    channels = {
-        conversation.place: conversation.seq
-        for conversation in overview.places
-        if conversation.joined and not conversation.place.startswith("@")
-    }
+    channels = _joined_channels(overview)
     # The topic with the user's own name carries the direct messages to that user.
     tab.follow(request.user, {**channels, request.user: last_direct_messages[-1].seq if last_direct_messages else 0})
     conversations = [
