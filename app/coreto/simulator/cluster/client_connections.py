@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 from coreto.core.client.endpoint_choice import Endpoint, EndpointChoice, Through
+from coreto.core.client.session import Attempt, Session
 from coreto.core.effects import Route
 from coreto.core.settings import DEFAULTS
 from coreto.simulator.cluster.cluster import BROKER, HINT_DELAY, Cluster
@@ -77,6 +78,22 @@ class ClientConnections:
         """Send a request to the current endpoint. If there is none, the request is lost."""
         if endpoint := self.endpoints.current:
             self._send(endpoint, token, service, data | self.endpoints.on_request(self._cluster.scheduler.now))
+
+    def run_timers(self, session: Session) -> None:
+        """Run the timers of the choice and of a session, which repeats its requests if the connection has changed."""
+        now = self._cluster.scheduler.now
+        if self.choose_endpoint(is_idle=session.is_idle):
+            session.on_disconnected(now)
+        session.tick(now)
+
+    def send_attempts(self, session: Session) -> list[Attempt]:
+        """Send and return the attempts of a session that are due. Without an endpoint, they wait."""
+        if not self.endpoints.current:
+            return []
+        attempts = session.take(is_direct=self.is_direct)
+        for attempt in attempts:
+            self.send(str(attempt.token).encode(), attempt.service, attempt.data)
+        return attempts
 
     def on_answer(self, route: Route, body: bytes) -> None:
         # Only a request that went directly to a server has a generation in its route; see `_send`.

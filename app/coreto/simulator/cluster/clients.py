@@ -152,14 +152,10 @@ class SessionClient(_Client):
         """Run the timers, send the attempts that are due, record the results, and set the alarm."""
         now = self._scheduler.now
         connections = self._connections
-        if connections.choose_endpoint(is_idle=self._session.is_idle):
-            self._session.on_disconnected(now)
-        self._session.tick(now)
-        if connections.endpoints.current:
-            for attempt in self._session.take(is_direct=connections.is_direct):
-                if attempt.token % ATTEMPTS_MAX > 1:
-                    self.resent += 1
-                connections.send(str(attempt.token).encode(), attempt.service, attempt.data)
+        connections.run_timers(self._session)
+        for attempt in connections.send_attempts(self._session):
+            if attempt.token % ATTEMPTS_MAX > 1:
+                self.resent += 1
         for result in self._session.ended():
             operation = self._open_operations.pop(result.number)
             operation.ended = now

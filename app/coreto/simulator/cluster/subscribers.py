@@ -138,9 +138,7 @@ class ProgramSubscriber(Subscriber):
     def _step(self) -> None:
         now = self._scheduler.now
         connections = self._connections
-        if connections.choose_endpoint(is_idle=self._session.is_idle):
-            self._session.on_disconnected(now)
-        self._session.tick(now)
+        connections.run_timers(self._session)
         for result in self._session.ended():
             if result.number in self._lookups:
                 self._on_lookup(self._lookups.pop(result.number), result)
@@ -151,9 +149,7 @@ class ProgramSubscriber(Subscriber):
             self._finish_poll(self._poll)
         for request in self._inbox.due_requests(now, self._poll):
             self._submit(request)
-        if connections.endpoints.current:
-            for attempt in self._session.take(is_direct=connections.is_direct):
-                connections.send(str(attempt.token).encode(), attempt.service, attempt.data)
+        connections.send_attempts(self._session)
         self._alarm.set(min(self._inbox.deadline(), self._session.deadline(), connections.endpoints.deadline()))
 
     def _finish_poll(self, poll: Poll) -> None:
