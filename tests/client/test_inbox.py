@@ -204,6 +204,23 @@ def test_readers_at_the_same_position_share_one_request_for_the_next_message(wor
         wait_until(partial(world.inbox.received, reader), "the next message")
 
 
+def test_readers_of_one_reply_share_its_messages_without_copies(world):
+    world.inbox.pause()
+    readers = [world.inbox.new_reader() for _ in range(2)]
+    for reader in readers:
+        world.inbox.follow("geral", direct=False, after=0, reader=reader)
+    world.inbox.resume()
+    world.answer([row(1)])
+    messages = []
+
+    def have_both():
+        messages.extend(message for reader in readers for message in world.inbox.received(reader))
+        return len(messages) == len(readers)
+
+    wait_until(have_both, "the message at each reader")
+    assert messages[0] is messages[1]
+
+
 def test_reader_keeps_its_topics_when_another_reader_leaves(world):
     stays, leaves = world.inbox.new_reader(), world.inbox.new_reader()
     for reader in (stays, leaves):

@@ -21,6 +21,7 @@ import math
 import time
 from collections import defaultdict, deque
 from collections.abc import Callable
+from typing import cast
 
 import msgspec
 
@@ -36,7 +37,7 @@ from coreto.net.sockets import Context, Socket
 from coreto.net.worker import Worker
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError
-from coreto.wire.publication import Publication, read_history_page, read_publication, topic_and_body
+from coreto.wire.publication import HistoryPage, Publication, read_history_page, read_publication, topic_and_body
 from coreto.wire.timestamps import TimestampKind
 
 __all__ = ["ChannelChange", "InboxWorker", "Received"]
@@ -79,6 +80,8 @@ class _Reader:
         self._inbox = Inbox(DEFAULTS)
         self.due_at = -math.inf
         """When the inbox needs attention. A class has a thousand subscriptions: too many to visit in each turn."""
+        self.has_arrivals = False
+        """Whether `received` has grown since the reader's owner was last woken."""
         self.received: deque[Received | ChannelChange] = deque()
         self.subscribed: set[str] = set()
         """The topics for which this reader is subscribed at the proxy. They follow `inbox.names()`."""
@@ -94,10 +97,32 @@ class _Reader:
         self.due_at = -math.inf
         return self._inbox
 
-    def on_publication(self, publication: Publication) -> None:
+    def on_publication(self, publication: Received) -> None:
         """In a busy channel most publications give the inbox no new work, and so leave this reader alone."""
         if self._inbox.on_publication(publication):
+            self._take_deliveries()
             self.due_at = -math.inf
+
+    def on_reply(self, request: HistoryRequest, page: HistoryPage, now: float) -> None:
+        self._inbox.on_reply(request, page, now)
+        self._take_deliveries()
+        self.due_at = self._inbox.deadline()
+
+    def on_shared_reply(self, request: HistoryRequest, page: HistoryPage) -> None:
+        self._inbox.on_shared_reply(request, page)
+        self._take_deliveries()
+        self.due_at = self._inbox.deadline()
+
+    def due_requests(self, now: float) -> list[HistoryRequest]:
+        requests = self._inbox.due_requests(now)
+        self.due_at = self._inbox.deadline()
+        return requests
+
+    def _take_deliveries(self) -> None:
+        if deliveries := self._inbox.take():
+            # Every publication that this thread gives to an inbox is a `Received`.
+            self.received.extend(cast("list[Received | ChannelChange]", deliveries))
+            self.has_arrivals = True
 
     @property
     def is_full(self) -> bool:
@@ -264,27 +289,27 @@ class InboxWorker(Worker):
             self._on_publication(frames)
         self._check_proxy(now)
         self._poll_connections(ready, now)
-        self._deliver_and_fetch(now)
+        self._wake_and_fetch(now)
 
-    def _deliver_and_fetch(self, now: float) -> None:
-        """Move the new messages of each inbox to its reader's queue, and send the fetches that the inboxes want."""
+    def _wake_and_fetch(self, now: float) -> None:
+        """Wake the owners of readers with new messages, and send the fetches that the inboxes want."""
         # Readers share a request only if they have the same code: the reply may hold private messages.
         fetches: defaultdict[tuple[Fetch, bool, str], _Askers] = defaultdict(list)
         for reader_id, reader in self._readers.items():
             if reader.dropped and not reader.is_full:
                 log_warning(_("Messages skipped because they were read too slowly: {count}.", count=reader.dropped))
                 reader.dropped = 0
-            if now < reader.due_at:
-                continue
-            if arrivals := reader.inbox.take():
-                reader.received.extend(map(_as_received, arrivals))
+            if reader.has_arrivals:
+                reader.has_arrivals = False
                 if wake := self.on_arrival.get(reader_id):
                     wake()
-            for request in reader.inbox.due_requests(now):
+            if now < reader.due_at:
+                continue
+            for request in reader.due_requests(now):
                 (fetch,) = request.fetches
                 if not reader.is_full:  # the inbox repeats an unanswered fetch
-                    fetches[fetch, request.is_linear, reader.codes.of(fetch.topic)].append((reader, request))
-            reader.due_at = reader.inbox.deadline()
+                    code = reader.codes.of(fetch.topic) if fetch.direct else ""
+                    fetches[fetch, request.is_linear, code].append((reader, request))
         for askers in fetches.values():
             self._send_fetch(askers, now)
 
@@ -333,7 +358,7 @@ class InboxWorker(Worker):
 
     def _on_publication(self, frames: list[bytes]) -> None:
         try:
-            publication = read_publication(*topic_and_body(frames))
+            publication = _as_received(read_publication(*topic_and_body(frames)))
         except UndecodableError:
             return
         self._lamport.receive_external(publication.clock)
@@ -373,16 +398,16 @@ class InboxWorker(Worker):
             page = read_history_page(fetch.topic, reply.data, direct=fetch.direct)
         except UndecodableError:
             return
+        # All readers get the same objects. Making them for each reader would cost more than the rest of the delivery.
+        page = msgspec.structs.replace(page, messages=tuple(map(_as_received, page.messages)))
         for reader, request in askers:
-            reader.inbox.on_reply(request, page, now)
+            reader.on_reply(request, page, now)
             if page.renamed:
                 self._update_subscriptions(reader)
         for reader in set(self._subscribers.get(fetch.topic, ())).difference(reader for reader, _request in askers):
             if not reader.is_full:
-                reader.inbox.on_shared_reply(sent_request, page)
+                reader.on_shared_reply(sent_request, page)
 
 
-def _as_received(item: Publication | ChannelChange) -> Received | ChannelChange:
-    if isinstance(item, ChannelChange):
-        return item
-    return Received(**msgspec.structs.asdict(item), confirmed=item.seq > 0)
+def _as_received(publication: Publication) -> Received:
+    return Received(**msgspec.structs.asdict(publication), confirmed=publication.seq > 0)
