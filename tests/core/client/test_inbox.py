@@ -1,10 +1,12 @@
 """An inbox delivers every message once and in order (replication.md §8, "Publication")."""
 
+import random
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.core.client.fetch import LATEST, Fetch, HistoryRequest, Lane
+from coreto.core.client.fetch import LATEST, Fetch, HistoryRequest, Lanes
 from coreto.core.client.fetch_schedule import FETCH_PACE, FETCH_TIMEOUT, POLL_INTERVAL, PROXY_RECONNECT_SECONDS
 from coreto.core.client.inbox import ChannelChange, Inbox
 from coreto.core.settings import DEFAULTS
@@ -43,7 +45,8 @@ def answer(inbox, *seqs, more=False, now=NOW):
 
 
 def earlier_request(fetch):
-    return HistoryRequest(1, (fetch,), BEGAN, False, Lane())
+    lanes = Lanes()
+    return HistoryRequest(1, (fetch,), BEGAN, False, lanes.urgent, lanes)
 
 
 def shown(inbox):
@@ -393,3 +396,48 @@ def test_inbox_uses_a_shared_history_page_only_if_it_continues_the_same_channel(
     inbox.on_reply(*inbox.due_requests(BEGAN), HistoryPage((), index=6, created=5), BEGAN)
     inbox.on_shared_reply(earlier_request(fetch), HistoryPage(tuple(items(1, 2)), index=12, created=created))
     assert [message.seq for message in inbox.take()] == delivered
+
+
+def test_message_in_one_channel_does_not_reschedule_the_others(monkeypatch, inbox):
+    inbox.follow("sala", direct=False, after=0)
+    answer(inbox, now=BEGAN)
+    inbox.deadline()
+    examined, urgent_at = set(), inbox.schedule._urgent_at
+    monkeypatch.setattr(
+        inbox.schedule, "_urgent_at", lambda lanes, topics: examined.add(topics[0].name) or urgent_at(lanes, topics)
+    )
+    receive_publications(inbox, 1)
+    answer(inbox, 1)
+    inbox.deadline()
+    assert examined == {"geral"}
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_remembered_due_times_equal_fresh_ones_after_any_input(seed):
+    chance, inbox, now, unanswered = random.Random(seed), Inbox(DEFAULTS), NOW, []
+    for name in "abc":
+        inbox.follow(name, direct=False)
+    for index in range(1, 500):
+        now += chance.choice([0.01, 0.1, 0.4])
+        page = HistoryPage((), more=chance.random() < 0.2, index=index - chance.randrange(3))
+        match chance.choice(["send", "send", "hint", "reply", "reply", "failure", "proxy", "reconnect"]):
+            case "send":
+                unanswered += inbox.due_requests(now)
+            case "hint":
+                inbox.on_hint(chance.choice("abc"), index)
+            case "reply" if unanswered:
+                inbox.on_reply(unanswered.pop(chance.choice([0, -1])), page, now)
+            case "failure" if unanswered:
+                inbox.on_failure(unanswered.pop(), retry_at=now + 1)
+            case "proxy":
+                inbox.on_proxy(now, is_up=chance.random() < 0.8)
+            case "reconnect":
+                inbox.on_reconnected(now)
+        remembered = due_times(inbox)
+        inbox.schedule._forget_due_times()
+        assert due_times(inbox) == remembered
+
+
+def due_times(inbox):
+    inbox.deadline()
+    return [topic.lanes.due_at for topic in inbox._topics.values()]

@@ -41,6 +41,16 @@ class Lane(msgspec.Struct, eq=False):
     """When the next request may leave."""
 
 
+class Lanes(msgspec.Struct, eq=False):
+    """The requests for some topics. One for topics that are behind (*urgent*) never waits for a *routine* one."""
+
+    urgent: Lane = msgspec.field(default_factory=Lane)
+    routine: Lane = msgspec.field(default_factory=Lane)
+    due_at: float | None = None
+    """For the lanes of a single topic: when the next request is due, or None if that may have changed. A class has a
+    thousand subscriptions, and each message changes only one of each reader's."""
+
+
 class HistoryRequest(msgspec.Struct, frozen=True):
     """One `history` request. An inbox numbers them from 1."""
 
@@ -50,6 +60,8 @@ class HistoryRequest(msgspec.Struct, frozen=True):
     is_linear: bool
     """Whether the reply must reflect every committed write."""
     lane: Lane
+    lanes: Lanes
+    """The pair that has `lane`."""
 
     def query(self) -> dict[str, Any]:
         """Return the data of the request: the first fetch in its usual fields, and the rest in `others`."""

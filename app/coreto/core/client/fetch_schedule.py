@@ -22,8 +22,8 @@ from math import inf
 from operator import attrgetter
 from typing import NamedTuple
 
-from coreto.core.client.fetch import NO_HISTORY, HistoryRequest, Lane, Poll
-from coreto.core.client.topic import Lanes, Topic
+from coreto.core.client.fetch import NO_HISTORY, HistoryRequest, Lane, Lanes, Poll
+from coreto.core.client.topic import Topic
 from coreto.core.settings import Settings
 
 FETCH_PACE = 0.05
@@ -50,6 +50,7 @@ REMOTE_STALENESS = 0.08
 """If the cluster is not local, a poll also accepts a request that was sent this many seconds before it. Otherwise
 `receive(timeout=0)` in a loop would exceed the rate limit. With one step of Windows's clock, a poll may thus miss the
 messages of the last 0.1 s."""
+_SERVED_IN = attrgetter("served_in")
 
 
 class InboxOptions(NamedTuple):
@@ -90,7 +91,8 @@ class FetchSchedule:
         self.reads_others = True
         """Whether the servers understand `others`. A student's server may not; then the topics take turns."""
         self.tail_poll_step = 0.0
-        """If set, tail polls happen at the multiples of this many seconds. Inboxes with the same step wake together."""
+        """If set, tail polls happen at the multiples of this many seconds. Inboxes with the same step wake together.
+        Only a program changes it."""
 
     @property
     def requests_per_round(self) -> int:
@@ -99,20 +101,28 @@ class FetchSchedule:
 
     def due_requests(self, now: float, poll: Poll | None, room: float) -> list[HistoryRequest]:
         """Return the requests to send now. `room`: how many replies about one group may be on their way."""
-        self._poll = poll
+        if self._options.fetches_together:
+            self._poll = poll
+            return self._due_in_group(self._common_lanes, self._topics, now, room)
+        assert poll is None, "only a program polls"
         requests = []
-        for lanes, topics in self._groups():
-            if room > lanes.routine.is_unanswered and now >= self._urgent_at(lanes, topics):
-                requests.append(self._urgent_request(lanes.urgent, topics, now))
-            if room > lanes.urgent.is_unanswered and now >= self._routine_at(lanes, topics):
-                due_topics = [topic for topic in topics if not topic.is_behind and now >= self._stale_at(topic)]
-                requests.append(self._request(lanes.routine, due_topics, [], now, is_linear=False))
+        for topic in self._topics:
+            due_at = topic.lanes.due_at
+            if (due_at is None or now >= due_at) and topic.last_seq != NO_HISTORY:
+                requests += self._due_in_group(topic.lanes, (topic,), now, room)
         return requests
 
     def deadline(self) -> float:
+        if self._options.fetches_together:
+            return self._due_at(self._common_lanes, self._topics)
         deadline = inf
-        for lanes, topics in self._groups():
-            deadline = min(deadline, self._urgent_at(lanes, topics), self._routine_at(lanes, topics))
+        for topic in self._topics:
+            due_at = topic.lanes.due_at
+            if due_at is None:
+                due_at = inf if topic.last_seq == NO_HISTORY else self._due_at(topic.lanes, (topic,))
+                topic.lanes.due_at = due_at
+            if due_at < deadline:  # noqa: PLR1730 -- `min` would double the time of this loop
+                deadline = due_at
         return deadline
 
     def is_complete(self, poll: Poll) -> bool:
@@ -122,7 +132,10 @@ class FetchSchedule:
     def on_reply(self, request: HistoryRequest, now: float, message_count: int, *, has_more: bool) -> None:
         """Plan the next request of a lane. `has_more`: whether the servers have more messages than fitted."""
         self._round_trips.append(now - request.sent_at)
-        self._patience = max(PATIENCE, 2 * min(self._round_trips))
+        if self._patience > PATIENCE or 2 * self._round_trips[-1] > PATIENCE:
+            self._patience = max(PATIENCE, 2 * min(self._round_trips))
+            self._forget_due_times()
+        request.lanes.due_at = None
         lane = request.lane
         if lane.number != request.number:
             return
@@ -131,26 +144,31 @@ class FetchSchedule:
         lane.free_at = request.sent_at + (0.0 if is_catching_up else self._pace(lane, message_count))
 
     def on_failure(self, request: HistoryRequest, retry_at: float) -> None:
+        request.lanes.due_at = None
         if request.lane.number == request.number:
             request.lane.free_at = max(retry_at, request.sent_at + self._pace(request.lane, 0))
 
     def on_proxy(self, now: float, *, is_up: bool) -> None:
+        self._forget_due_times()
         if is_up:
             self._lacks_hints_until = min(self._lacks_hints_until, now + PROXY_RECONNECT_SECONDS)
         else:
             self._lacks_hints_until = inf
 
     def on_reconnected(self, now: float) -> None:
-        for lanes, _topics in self._groups():
+        self._forget_due_times()
+        for lanes in (self._common_lanes, *(topic.lanes for topic in self._topics)):
             for lane in (lanes.urgent, lanes.routine):
                 lane.free_at = min(lane.free_at, now)
 
-    def _groups(self) -> list[tuple[Lanes, Collection[Topic]]]:
-        if self._options.fetches_together:
-            return [(self._common_lanes, self._topics)]
-        return [(topic.lanes, (topic,)) for topic in self._topics if topic.last_seq != NO_HISTORY]
-
     # When a request is due.
+
+    def _forget_due_times(self) -> None:
+        for topic in self._topics:
+            topic.lanes.due_at = None
+
+    def _due_at(self, lanes: Lanes, topics: Collection[Topic]) -> float:
+        return min(self._urgent_at(lanes, topics), self._routine_at(lanes, topics))
 
     def _urgent_at(self, lanes: Lanes, topics: Collection[Topic]) -> float:
         lane = lanes.urgent
@@ -220,7 +238,17 @@ class FetchSchedule:
 
     # What it asks for.
 
-    def _urgent_request(self, lane: Lane, topics: Collection[Topic], now: float) -> HistoryRequest:
+    def _due_in_group(self, lanes: Lanes, topics: Collection[Topic], now: float, room: float) -> list[HistoryRequest]:
+        requests = []
+        if room > lanes.routine.is_unanswered and now >= self._urgent_at(lanes, topics):
+            requests.append(self._urgent_request(lanes, topics, now))
+        if room > lanes.urgent.is_unanswered and now >= self._routine_at(lanes, topics):
+            due_topics = [topic for topic in topics if not topic.is_behind and now >= self._stale_at(topic)]
+            requests.append(self._request(lanes, lanes.routine, due_topics, [], now, is_linear=False))
+        return requests
+
+    def _urgent_request(self, lanes: Lanes, topics: Collection[Topic], now: float) -> HistoryRequest:
+        lane = lanes.urgent
         if lane.is_unanswered and lane.is_linear:
             for topic in topics:
                 topic.on_linear_failure(lane.number)
@@ -232,22 +260,23 @@ class FetchSchedule:
                 rest.append(topic)
             if topic.is_hint_doubted or (topic.hint_index and self._options.asks_coordinator_first):
                 is_linear = True
-        request = self._request(lane, behind, rest, now, is_linear=is_linear)
+        request = self._request(lanes, lane, behind, rest, now, is_linear=is_linear)
         lane.asks_about_all = self.reads_others and len(request.fetches) == len(topics)
         return request
 
     def _request(
-        self, lane: Lane, wanted: list[Topic], rest: list[Topic], now: float, *, is_linear: bool
+        self, lanes: Lanes, lane: Lane, wanted: list[Topic], rest: list[Topic], now: float, *, is_linear: bool
     ) -> HistoryRequest:
         """Of `wanted`, the topic that has waited longest comes first: only the first is sure to find room in the
         reply."""
         self.request_count += 1
-        wanted.sort(key=attrgetter("served_in"))
+        wanted.sort(key=_SERVED_IN)
         wanted[0].served_in = self.request_count
+        lanes.due_at = None
         lane.number = self.request_count
         lane.sent_at = now
         lane.is_linear = is_linear
         lane.is_unanswered = True
         lane.free_at = now + FETCH_TIMEOUT
         fetches = tuple(map(Topic.position, wanted + rest))
-        return HistoryRequest(lane.number, fetches, now, is_linear, lane)
+        return HistoryRequest(lane.number, fetches, now, is_linear, lane, lanes)

@@ -115,12 +115,9 @@ class Inbox:
             self.schedule.reads_others = other_pages is not None
             if other_pages is None:
                 self._on_others_ignored(request, others, page.index)
-        for fetch, other_page in zip(others, other_pages or (), strict=False):
-            if other_page is None:
-                self._on_no_news(request, fetch, page.index)
             else:
-                self._on_page(request, fetch, msgspec.structs.replace(other_page, index=page.index))
-                has_more = has_more or other_page.more
+                self._on_other_pages(request, other_pages, page.index)
+                has_more = has_more or any(other.more for other in other_pages if other)
         self.schedule.on_reply(request, now, len(self._deliveries) - delivery_count, has_more=has_more)
 
     def on_shared_reply(self, request: HistoryRequest, page: HistoryPage) -> None:
@@ -159,6 +156,13 @@ class Inbox:
         return deliveries
 
     # Pages.
+
+    def _on_other_pages(self, request: HistoryRequest, pages: Sequence[HistoryPage | None], index: int) -> None:
+        for fetch, page in zip(request.fetches[1:], pages, strict=False):
+            if page is None:
+                self._on_no_news(request, fetch, index)
+            else:
+                self._on_page(request, fetch, msgspec.structs.replace(page, index=index))
 
     def _on_others_ignored(self, request: HistoryRequest, fetches: list[Fetch], index: int) -> None:
         for fetch in fetches:

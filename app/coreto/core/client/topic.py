@@ -17,15 +17,8 @@ from math import inf
 
 import msgspec
 
-from coreto.core.client.fetch import LATEST, Fetch, HistoryRequest, Lane
+from coreto.core.client.fetch import LATEST, Fetch, HistoryRequest, Lanes
 from coreto.wire.publication import Publication
-
-
-class Lanes(msgspec.Struct, eq=False):
-    """The requests for some topics. One for topics that are behind (*urgent*) never waits for a *routine* one."""
-
-    urgent: Lane = msgspec.field(default_factory=Lane)
-    routine: Lane = msgspec.field(default_factory=Lane)
 
 
 class Topic(msgspec.Struct, eq=False):
@@ -84,10 +77,12 @@ class Topic(msgspec.Struct, eq=False):
         is_first = not self.hint_index or self.hinted_after != request_count
         self.hint_index = max(self.hint_index, index)
         self.hinted_after = request_count
+        self.lanes.due_at = None
         return is_first
 
     def fall_behind(self, request_count: int) -> None:
         self.open_after = request_count
+        self.lanes.due_at = None
 
     def on_linear_failure(self, request_number: int) -> None:
         """Forget a hint that a linear request has failed to confirm, and fetch in the ordinary way. Without a majority,
@@ -112,6 +107,7 @@ class Topic(msgspec.Struct, eq=False):
 
     def on_complete(self, request: HistoryRequest, index: int, *, has_advanced: bool = False) -> None:
         """Note that a request has brought all messages of the topic up to the log index `index`."""
+        self.lanes.due_at = None
         self.complete_index = max(self.complete_index, index)
         self.complete_in = max(self.complete_in, request.number)
         self.complete_at = max(self.complete_at, request.sent_at)
