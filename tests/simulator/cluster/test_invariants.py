@@ -8,6 +8,7 @@ latency of L5) and test_best_coordinator.py (L7, L8).
 from contextlib import contextmanager
 from types import SimpleNamespace
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
@@ -215,6 +216,14 @@ def test_invariant_checker_detects_a_subscriber_missing_a_message(finished, monk
     with violates("I10", "saw"):
         finished._judge_subscriber(subscriber)
     with violates("I17", "has missed"):
+        finished._judge_chat()
+
+
+def test_invariant_checker_detects_a_message_that_is_delivered_again_under_another_name(finished, monkeypatch):
+    subscriber = finished.subscribers[0]
+    repeated = msgspec.structs.replace(subscriber.delivered[-1], topic="prova")
+    monkeypatch.setattr(subscriber, "delivered", [*subscriber.delivered, repeated])
+    with violates("I17", "more than once"):
         finished._judge_chat()
 
 

@@ -8,6 +8,7 @@ from coreto.core.broker.dispatch import Dispatch
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.name_requests import NameRequests
 from coreto.core.chat.protected_names import Owners
+from coreto.core.client.fetch import HistoryRequest
 from coreto.core.client.fetch_schedule import FetchSchedule
 from coreto.core.client.inbox import Inbox
 from coreto.core.client.session import Session
@@ -68,6 +69,8 @@ FOUND_BY = {
     "a page continues the topic": (3, range(20)),
     "a full page is not the last": (3, range(20)),
     "a renamed channel is followed": (3, range(2, 22)),
+    "a renamed channel keeps its position": (3, range(2, 22)),
+    "a fetch names its channel's id": (3, range(13, 33)),
     "a poll needs a later request": (3, range(5, 25)),
 }
 """For each rule, the number of servers and the seeds; the first seed with a violation is enough."""
@@ -138,6 +141,18 @@ def ignore_more(original, inbox, topic, request, fetch, page):
 @instead("a renamed channel is followed", Inbox, "_on_page")
 def treat_a_rename_as_a_removal(original, inbox, request, fetch, page):
     original(inbox, request, fetch, msgspec.structs.replace(page, is_removed=True) if page.renamed else page)
+
+
+@instead("a renamed channel keeps its position", Inbox, "_rename")
+def restart_after_a_rename(original, inbox, topics):
+    for topic in topics:
+        topic.last_seq = 0
+    original(inbox, topics)
+
+
+@instead("a fetch names its channel's id", HistoryRequest, "query")
+def ask_by_name_only(original, request):
+    return {key: value for key, value in original(request).items() if key != "created"}
 
 
 @instead("a poll needs a later request", FetchSchedule, "_is_needed_by")

@@ -7,7 +7,7 @@ teacher, such as muting a user. These invariants of replication.md §13 are chec
 - I14: no write is logged after a decision that forbids it, and none is refused without such a decision.
 - I15: no server publishes a text that it knows to be hidden.
 - I16: each reply equals the model's.
-- I17: a subscriber misses no message of a channel, even if the channel is renamed.
+- I17: a subscriber misses or repeats no message of a channel, even if the channel is renamed.
 
 Who may use a protected name is checked by `name_rivals.judge_names`, for the few names in `CONTESTED`.
 """
@@ -15,7 +15,7 @@ Who may use a protected name is checked by `name_rivals.judge_names`, for the fe
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Any, NamedTuple
@@ -250,8 +250,10 @@ def _rows(model: ChatModel, name: str, conversation: Conversation) -> list[_Mess
 
 
 def _judge_subscription(model: ChatModel, subscriber: Subscriber) -> Iterator[Finding]:
-    """A subscriber that has got a message of a channel gets all later ones, however the channel is renamed."""
-    delivered_indexes = {publication.index for publication in subscriber.delivered}
+    """A subscriber that has got a message of a channel gets all later ones once, however the channel is renamed."""
+    delivered_indexes = Counter(publication.index for publication in subscriber.delivered)
+    if repeated_indexes := [index for index, count in delivered_indexes.items() if count > 1]:
+        yield "I17", f"{subscriber.name} has got the entries {repeated_indexes} more than once"
     for name, conversation in model.channels.items():
         first_delivered = next(
             (position for position, index in enumerate(conversation.messages) if index in delivered_indexes),
