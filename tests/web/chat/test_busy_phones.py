@@ -15,10 +15,12 @@ pytestmark = pytest.mark.processes
 
 
 def test_web_login_succeeds_even_if_unread_counts_cannot_be_fetched():
-    def places(_user):
-        raise RefusedError("busy", "overloaded")
+    def ask(service, user, **_fields):
+        if service == "places":
+            raise RefusedError("busy", "overloaded")
+        return {"user": user, "index": 7}
 
-    chat = SimpleNamespace(ask=lambda _service, user: {"user": user, "index": 7}, first_places=places)
+    chat = SimpleNamespace(ask=ask)
     assert log_in(SimpleNamespace(chat=chat), LoginRequest(lang="en", user="ana")) == {"user": "ana", "partial": True}
 
 

@@ -4,28 +4,27 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from coreto.client.conversations import PlacesState, PlaceState
+from coreto.client.paging import Pager
 from coreto.web.chat.requests import LoginRequest, log_in
-
-
-def overview(*places, partial=False):
-    rows = tuple(PlaceState(place, joined=True, read=0, seq=0, unread=0, mentions=0) for place in places)
-    return PlacesState(index=7, read=0, places=rows, partial=partial)
+from tests.core.server.chat_server import ChatServer
 
 
 @pytest.mark.parametrize(
-    ("first_reply", "whole_list", "joins"),
+    ("joined", "lists_all", "joins"),
     [
-        (overview("@bia", "sala", partial=True), None, False),
-        (overview("@bia"), None, True),
-        (overview("@bia", partial=True), overview("@bia", "sala"), False),
-        (overview("@bia", partial=True), overview("@bia", "@caio"), True),
+        ({"geral": True, "sala": True}, False, False),
+        ({"geral": False, "sala": True}, True, False),
+        ({"geral": False, "@bia": True}, True, True),
+        ({}, True, True),
     ],
 )
-def test_login_lists_all_conversations_only_if_the_first_reply_may_hide_a_channel(first_reply, whole_list, joins):
-    tab = MagicMock()
-    tab.chat.first_places.return_value = first_reply
-    tab.chat.places.return_value = whole_list or first_reply
+def test_login_lists_all_conversations_only_for_a_user_outside_the_home_channel(joined, lists_all, joins):
+    server, tab = ChatServer(), MagicMock()
+    server.send("channel", channel="sala")
+    for place, is_joined in joined.items():
+        server.send("place", user="ana", place=place, joined=is_joined)
+    pager = Pager(lambda service, query: server.send(service, **query), "here")
+    tab.chat.ask = server.send
+    tab.chat.places.side_effect = lambda user: pager.places({"user": user}, with_omitted=True)
     log_in(tab, LoginRequest(lang="en", user="ana"))
-    assert tab.chat.places.called == (whole_list is not None)
-    assert tab.chat.mark_place.called == joins
+    assert (tab.chat.places.called, tab.chat.mark_place.called) == (lists_all, joins)

@@ -119,11 +119,10 @@ def withdraw_name(tab: TabSession, request: OwnNameRequest) -> JsonObject:
 
 
 def _ensure_channel(chat: NetworkChat, user: str, login_index: int) -> None:
-    # The first reply nearly always decides. The whole list makes the servers count the unread messages of every chat.
-    overview = chat.first_places(user)
-    if overview.partial and not _joined_channels(overview):
-        overview = chat.places(user)
-    if _joined_channels(overview):
+    # Most users are in the home channel. For the whole list, the servers would count the unread messages of every chat.
+    if any(row["joined"] for row in chat.ask("places", user=user, only=[HOME_CHANNEL])["places"]):
+        return
+    if _joined_channels(chat.places(user)):
         return
     if HOME_CHANNEL not in chat.channels():  # ask first: even a refused creation adds an entry to the log
         with suppress(RefusedError):  # somebody else was faster
