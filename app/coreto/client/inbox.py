@@ -362,11 +362,11 @@ class InboxWorker(Worker):
         except UndecodableError:
             return
         self._lamport.receive_external(publication.clock)
+        # A numbered message, or the change of a channel, only causes a fetch. Any other publication goes straight to
+        # the reader's queue, so a full queue must drop it.
+        is_in_history = publication.seq or publication.change
         for reader in self._subscribers.get(publication.topic, ()):
-            # A numbered message, or the change of a channel, only causes a fetch. Any other publication goes straight
-            # to the reader's queue, so a full queue must drop it.
-            is_in_history = publication.seq or publication.change
-            if reader.is_full and not is_in_history:
+            if not is_in_history and reader.is_full:
                 reader.dropped += 1
             else:
                 reader.on_publication(publication)
@@ -404,7 +404,7 @@ class InboxWorker(Worker):
             reader.on_reply(request, page, now)
             if page.renamed:
                 self._update_subscriptions(reader)
-        for reader in set(self._subscribers.get(fetch.topic, ())).difference(reader for reader, _request in askers):
+        for reader in set(self._subscribers.get(fetch.topic, ())).difference(dict(askers)):
             if not reader.is_full:
                 reader.on_shared_reply(sent_request, page)
 

@@ -100,27 +100,33 @@ class FetchSchedule:
         return 1 if self._options.fetches_together and self.reads_others else max(1, len(self._topics))
 
     def due_requests(self, now: float, poll: Poll | None, room: float) -> list[HistoryRequest]:
-        """Return the requests to send now. `room`: how many replies about one group may be on their way."""
+        """Return the requests to send now. `room`: how many replies may be on their way."""
         if self._options.fetches_together:
             self._poll = poll
-            return self._due_in_group(self._common_lanes, self._topics, now, room)
+            return self._requests_for_all(now, room)
         assert poll is None, "only a program polls"
+        assert room == inf, "only a program limits its replies"
         requests = []
         for topic in self._topics:
-            due_at = topic.lanes.due_at
-            if (due_at is None or now >= due_at) and topic.last_seq != NO_HISTORY:
-                requests += self._due_in_group(topic.lanes, (topic,), now, room)
+            lanes = topic.lanes
+            due_at = self._plan_alone(topic) if lanes.due_at is None else lanes.due_at
+            if now < due_at:
+                continue
+            if topic.is_behind:
+                requests.append(self._urgent_request(lanes, (topic,), now))
+            else:
+                requests.append(self._request(lanes, lanes.routine, [topic], [], now, is_linear=False))
         return requests
 
     def deadline(self) -> float:
         if self._options.fetches_together:
-            return self._due_at(self._common_lanes, self._topics)
+            lanes = self._common_lanes
+            return min(self._urgent_at(lanes, self._topics), self._routine_at(lanes, self._topics))
         deadline = inf
         for topic in self._topics:
             due_at = topic.lanes.due_at
             if due_at is None:
-                due_at = inf if topic.last_seq == NO_HISTORY else self._due_at(topic.lanes, (topic,))
-                topic.lanes.due_at = due_at
+                due_at = self._plan_alone(topic)
             if due_at < deadline:  # noqa: PLR1730 -- `min` would double the time of this loop
                 deadline = due_at
         return deadline
@@ -167,8 +173,16 @@ class FetchSchedule:
         for topic in self._topics:
             topic.lanes.due_at = None
 
-    def _due_at(self, lanes: Lanes, topics: Collection[Topic]) -> float:
-        return min(self._urgent_at(lanes, topics), self._routine_at(lanes, topics))
+    def _plan_alone(self, topic: Topic) -> float:
+        """Remember and return when the next request is due for a topic that is a group by itself."""
+        lanes = topic.lanes
+        if topic.last_seq == NO_HISTORY:
+            lanes.due_at = inf
+        elif topic.is_behind:
+            lanes.due_at = self._urgent_at(lanes, (topic,))
+        else:
+            lanes.due_at = self._routine_at(lanes, (topic,))
+        return lanes.due_at
 
     def _urgent_at(self, lanes: Lanes, topics: Collection[Topic]) -> float:
         lane = lanes.urgent
@@ -238,7 +252,8 @@ class FetchSchedule:
 
     # What it asks for.
 
-    def _due_in_group(self, lanes: Lanes, topics: Collection[Topic], now: float, room: float) -> list[HistoryRequest]:
+    def _requests_for_all(self, now: float, room: float) -> list[HistoryRequest]:
+        lanes, topics = self._common_lanes, self._topics
         requests = []
         if room > lanes.routine.is_unanswered and now >= self._urgent_at(lanes, topics):
             requests.append(self._urgent_request(lanes, topics, now))
