@@ -127,7 +127,7 @@ class FetchSchedule:
             due_at = topic.lanes.due_at
             if due_at is None:
                 due_at = self._plan_alone(topic)
-            if due_at < deadline:  # noqa: PLR1730 -- `min` would double the time of this loop
+            if due_at < deadline:
                 deadline = due_at
         return deadline
 
