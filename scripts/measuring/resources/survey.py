@@ -3,24 +3,36 @@
 Each command runs on a terminal. Its time is the processor time of the command and the cluster together. It is *bad* if
 it fails, works silently for over a second, needs over 256 MiB, or slows down more than its job explains. An input past
 a limit must be refused, as quickly when it is ten times as far past it. The exit status is 1 if a command is bad.
+
+Library calls and web requests are measured in a second chat, the *school*, whose users and channels grow with its
+messages. By default, only the smaller one's busiest channel fits into a server's message cache.
+
 Run by `scripts/measure survey`; needs Linux.
 """
 
 from __future__ import annotations
 
 import argparse
+import random
 import sys
 import tempfile
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from contextlib import chdir
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+from coreto.benchmark.load import LoadGenerator
+from coreto.client.client import Client
 from coreto.net.sockets import make_context
+from coreto.wire.envelope import write_request
 from scripts.measuring.flood import CHANNEL, USER, Flood, prepare
-from scripts.measuring.steps import cpu_seconds
-from scripts.measuring.terminal import Usage, terminal
+from scripts.measuring.steps import cpu_seconds, peak_mib
+from scripts.measuring.terminal import WATCH_SECONDS, Usage, terminal
 from tests.support.cluster import Cluster
+from tests.support.pages import ShownCluster
+from tests.support.waiting import wait_until
 
 FIXED, LINEAR = 3, 15
 """How many times as long the larger input may take: if the answer's size is fixed, and if it grows with the input."""
@@ -29,10 +41,17 @@ SILENCE_SECONDS_MAX = 1.0
 MIB_MAX = 256
 OPEN_REQUESTS = 10
 """Few, so that the journal has many small messages, as that of a class does."""
+SCHOOL_OPEN_REQUESTS = 500
+MESSAGES_PER_NAME = 33
+"""The school has a user and a channel for every this many messages."""
+CALLS = 3
+"""A call's time is the mean of this many. They may go to different servers, each with its own cache."""
+
+type Request = tuple[str, dict[str, object]]
 
 
 class Job(NamedTuple):
-    """A command line, how much it may slow down, and whether its input is past a limit."""
+    """A command line or a call's name, how much it may slow down, and whether its input is past a limit."""
 
     words: str
     growth_max: int
@@ -82,7 +101,8 @@ def main() -> int:
         faults = ", ".join(broken_rules(job, small, large))
         bad_count += bool(faults)
         print(f"{job.words:46}{small.cpu:6.2f} s{large.cpu:7.2f} s{large.mib:5} MiB  {faults}".rstrip(), flush=True)
-    print(f"{bad_count} of {len(small_runs)} commands are bad, with {messages} and {10 * messages} messages")
+    sizes = f"{messages} and {10 * messages} messages, and twice as many in the school"
+    print(f"{bad_count} of {len(small_runs)} commands and calls are bad, with {sizes}")
     return 1 if bad_count else 0
 
 
@@ -110,6 +130,80 @@ def survey(messages: int) -> Iterator[tuple[Job, Usage]]:
         write_inputs(messages)
         for job in IN_THE_SHELL:
             yield job, run(job.words.split())
+        yield from survey_school(Path(folder), 2 * messages)
+
+
+def survey_school(folder: Path, messages: int) -> Iterator[tuple[Job, Usage]]:
+    with Cluster(folder, "--data", "school") as cluster:
+        fill_school(cluster, messages)
+    # After a restart the caches are empty, whatever the size.
+    with Cluster(folder, "--data", "school") as cluster, Client(cluster.broker) as client:
+        page = ShownCluster(cluster.ready["page"], cluster.broker, folder, cluster.pid)
+        wait_until(partial(is_idle, cluster), "the servers have indexed the log", WATCH_SECONDS)
+        ask_page(page, "enter", user="aluno1")  # the first request imports the web server
+        # A list of conversations has ten times as many rows in the larger school.
+        calls: dict[Job, Callable[[], object]] = {
+            Job("web: enter", FIXED): partial(ask_page, page, "enter"),
+            Job("Client.places", LINEAR): partial(client.places, USER),
+            Job("Client.history, the latest", FIXED): partial(client.history, channel=CHANNEL),
+            Job("Client.history, all", LINEAR): partial(client.history, channel=CHANNEL, after=0, limit=messages),
+            Job("Client.search", FIXED): partial(client.search, USER, "agulha"),
+            Job("web: history", FIXED): partial(ask_page, page, "history", place=CHANNEL),
+            Job("web: places", LINEAR): partial(ask_page, page, "places"),
+        }
+        for job, call in calls.items():
+            yield job, usage_of_call(cluster, call)
+
+
+def fill_school(cluster: Cluster, messages: int) -> None:
+    """One channel has half the messages. `USER` is in a tenth of the others, and hears from a tenth of the users."""
+    count = max(2, messages // MESSAGES_PER_NAME)
+    users = [f"aluno{number}" for number in range(count)]
+    channels = [CHANNEL, *(f"sala{number}" for number in range(count))]
+    send_all(cluster, [("login", {"user": user}) for user in (USER, *users)])
+    send_all(cluster, [("channel", {"channel": channel}) for channel in channels])
+    send_all(cluster, [("place", {"user": USER, "place": channel, "joined": True}) for channel in channels[::10]])
+    chance = random.Random(1)
+    requests: list[Request] = []
+    for number in range(messages):
+        text = f"prova de redes, item{number}" if number else "agulha"
+        if number % 20 == 19:
+            requests.append(("message", {"src": chance.choice(users[::10]), "dst": USER, "message": text}))
+        else:
+            channel = chance.choice(channels) if number % 2 else CHANNEL
+            requests.append(("publish", {"user": chance.choice(users), "channel": channel, "message": text}))
+    send_all(cluster, requests)
+    cluster.wait_applied()
+
+
+def send_all(cluster: Cluster, requests: list[Request]) -> None:
+    bodies = [write_request(service, data, 0, 0.0) for service, data in requests]
+    with make_context() as context:
+        load = LoadGenerator(
+            context, cluster.broker, lambda number: bodies[number - 1], window=SCHOOL_OPEN_REQUESTS, total=len(bodies)
+        )
+        load.run()
+    assert len(load.answered) == len(requests), load.refused
+
+
+def is_idle(cluster: Cluster) -> bool:
+    """Whether the cluster uses under a tenth of a core, for the next second."""
+    before = cpu_seconds(cluster.pid)
+    time.sleep(1)
+    return cpu_seconds(cluster.pid) - before < 0.1
+
+
+def ask_page(page: ShownCluster, route: str, **fields: object) -> None:
+    answer = page.ask(f"/chat/{route}", {"lang": "en", "user": USER, **fields})
+    assert "error" not in answer, answer
+
+
+def usage_of_call(cluster: Cluster, call: Callable[[], object]) -> Usage:
+    before = time.process_time() + cpu_seconds(cluster.pid)
+    for _call in range(CALLS):
+        call()
+    cpu = time.process_time() + cpu_seconds(cluster.pid) - before
+    return Usage(status=0, cpu=cpu / CALLS, mib=peak_mib(cluster.pid), silence=0.0)
 
 
 def fill(cluster: Cluster, messages: int) -> None:
