@@ -52,6 +52,7 @@ MEASUREMENTS = (
     "measure publication --bursts 1",
     "measure search --messages 500",
     "measure slow --seconds 1",
+    "measure subscribers --runs 1",
     "measure survey --messages 300",
     "measure tab --record 3 --minutes 1",
     "measure tap --messages 2000",
