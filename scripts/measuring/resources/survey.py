@@ -26,6 +26,7 @@ from typing import NamedTuple
 from coreto.benchmark.load import LoadGenerator
 from coreto.client.client import Client
 from coreto.net.sockets import make_context
+from coreto.web.chat.shared_state import HOME_CHANNEL
 from coreto.wire.envelope import write_request
 from scripts.measuring.flood import CHANNEL, USER, Flood, prepare
 from scripts.measuring.steps import cpu_seconds, peak_mib
@@ -145,10 +146,10 @@ def survey_school(folder: Path, messages: int) -> Iterator[tuple[Job, Usage]]:
         calls: dict[Job, Callable[[], object]] = {
             Job("web: enter", FIXED): partial(ask_page, page, "enter"),
             Job("Client.places", LINEAR): partial(client.places, USER),
-            Job("Client.history, the latest", FIXED): partial(client.history, channel=CHANNEL),
-            Job("Client.history, all", LINEAR): partial(client.history, channel=CHANNEL, after=0, limit=messages),
+            Job("Client.history, the latest", FIXED): partial(client.history, channel=HOME_CHANNEL),
+            Job("Client.history, all", LINEAR): partial(client.history, channel=HOME_CHANNEL, after=0, limit=messages),
             Job("Client.search", FIXED): partial(client.search, USER, "agulha"),
-            Job("web: history", FIXED): partial(ask_page, page, "history", place=CHANNEL),
+            Job("web: history", FIXED): partial(ask_page, page, "history", place=HOME_CHANNEL),
             Job("web: places", LINEAR): partial(ask_page, page, "places"),
         }
         for job, call in calls.items():
@@ -159,7 +160,7 @@ def fill_school(cluster: Cluster, messages: int) -> None:
     """One channel has half the messages. `USER` is in a tenth of the others, and hears from a tenth of the users."""
     count = max(2, messages // MESSAGES_PER_NAME)
     users = [f"aluno{number}" for number in range(count)]
-    channels = [CHANNEL, *(f"sala{number}" for number in range(count))]
+    channels = [HOME_CHANNEL, *(f"sala{number}" for number in range(count))]
     send_all(cluster, [("login", {"user": user}) for user in (USER, *users)])
     send_all(cluster, [("channel", {"channel": channel}) for channel in channels])
     send_all(cluster, [("place", {"user": USER, "place": channel, "joined": True}) for channel in channels[::10]])
@@ -170,7 +171,7 @@ def fill_school(cluster: Cluster, messages: int) -> None:
         if number % 20 == 19:
             requests.append(("message", {"src": chance.choice(users[::10]), "dst": USER, "message": text}))
         else:
-            channel = chance.choice(channels) if number % 2 else CHANNEL
+            channel = chance.choice(channels) if number % 2 else HOME_CHANNEL
             requests.append(("publish", {"user": chance.choice(users), "channel": channel, "message": text}))
     send_all(cluster, requests)
     cluster.wait_applied()
