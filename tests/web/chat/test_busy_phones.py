@@ -20,8 +20,9 @@ def test_web_login_succeeds_even_if_unread_counts_cannot_be_fetched():
             raise RefusedError("busy", "overloaded")
         return {"user": user, "index": 7}
 
-    chat = SimpleNamespace(ask=ask)
-    assert log_in(SimpleNamespace(chat=chat), LoginRequest(lang="en", user="ana")) == {"user": "ana", "partial": True}
+    chat = SimpleNamespace(ask=ask, directory=SimpleNamespace(latest=SimpleNamespace(cluster="c1")))
+    answer = log_in(SimpleNamespace(chat=chat), LoginRequest(lang="en", user="ana"))
+    assert answer == {"user": "ana", "cluster": "c1", "partial": True}
 
 
 @pytest.mark.parametrize(("chance", "pauses"), [(0, [1000, 2000, 4000]), (1, [3000, 6000, 12000])])
