@@ -1,13 +1,12 @@
 """Runs a program check in a separate process, sandboxed if possible.
 
 `run_enclosed` writes the job into a temporary folder, and starts Coreto again, in Linux namespaces where the system
-allows it. That process calls `run_prepared`, which leaves the report in the same folder.
+allows it. That process (`cli/projects/check_prepared.py`) leaves the report in the same folder.
 """
 
 from __future__ import annotations
 
 import contextlib
-import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -16,11 +15,10 @@ import msgspec
 from coreto.launcher.supervision.spawn import run_child
 from coreto.net.sandbox_command import enclosing_command, no_sandbox_sentence
 from coreto.net.threads import ThreadGroup
-from coreto.projects.check.programs.checker import run_check
 from coreto.projects.check.programs.report import CheckJob, CheckReport
 from coreto.projects.check.rules.judging import ProgramVerdict
 from coreto.store.temporary_folders import temporary_folder
-from coreto.texts import _, activate
+from coreto.texts import _
 
 JOB_FILE = "job.json"
 REPORT_FILE = "report.json"
@@ -72,17 +70,3 @@ def _report_progress(folder: Path, show_step: Callable[[str], None], show_verdic
     with contextlib.suppress(OSError):
         if text := (folder / STEP_FILE).read_text("utf-8", "replace"):  # it is empty while it is being written
             show_step(text)
-
-
-def run_prepared(folder: Path) -> None:
-    """Run the check that is described in a folder, and write the report there."""
-    job = msgspec.json.decode((folder / JOB_FILE).read_bytes(), type=CheckJob)
-    activate(job.language)
-    tempfile.tempdir = str(folder)  # so that the checker's own temporary files go with the job's, even if it is killed
-    report = run_check(
-        job,
-        folder,
-        on_step=lambda text: (folder / STEP_FILE).write_text(text, "utf-8"),
-        on_verdicts=lambda verdicts: (folder / VERDICTS_FILE).write_bytes(msgspec.json.encode(verdicts)),
-    )
-    (folder / REPORT_FILE).write_bytes(msgspec.json.encode(report))
