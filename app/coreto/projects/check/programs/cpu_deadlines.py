@@ -28,9 +28,14 @@ class CpuDeadline(Deadline):
     """A deadline for the program under test. It is extended while the computer is busy."""
 
     @property
+    def remaining(self) -> float:
+        """The seconds left, unless the computer gets busy; negative if there are none."""
+        return self._seconds - self.elapsed + self._meter.extension - self._extension_before
+
+    @property
     def is_over(self) -> bool:
         """Whether the program has used up its time; raise `TooSlowError` if the computer is too busy."""
-        if self.elapsed - (self._meter.extension - self._extension_before) > self._seconds:
+        if self.remaining < 0:
             return True
         if self.elapsed > 4 * self._seconds + EXTENSION_MAX:
             raise TooSlowError(_("The machine was too busy."))

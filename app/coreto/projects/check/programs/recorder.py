@@ -31,6 +31,8 @@ from coreto.texts import _
 POLL_SECONDS = 0.03
 """The initial polling interval of a wait; it backs off to `POLL_SECONDS_MAX`."""
 POLL_SECONDS_MAX = 0.2
+POLL_SECONDS_MIN = 0.001
+"""The last interval ends at the deadline, but is at least this long."""
 BUSY_SHARE = 0.1
 """The computer counts as busy if programs waited for a CPU during more than this share of the time."""
 PRINTED_MAX = 2_000_000
@@ -155,7 +157,8 @@ class CheckRecorder:
                 raise StuckError(_("The program printed or sent more than the checker can record."))
             if is_over:
                 return False
-            time.sleep(min(POLL_SECONDS + (self.now - started_at) / 20, POLL_SECONDS_MAX))
+            interval = min(POLL_SECONDS + (self.now - started_at) / 20, POLL_SECONDS_MAX)
+            time.sleep(min(interval, max(deadline.remaining, POLL_SECONDS_MIN)))
 
     def scaled_timeout(self, seconds: float) -> float:
         """Scale a timeout by `--patience`. For events with no time limit in the assignment, such as an election."""

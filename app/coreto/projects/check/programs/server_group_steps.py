@@ -200,7 +200,7 @@ class ServerGroup:
             for caller in self.live_callers():
                 self.publish(caller)
         deadline = recorder.deadline(seconds)
-        while not recorder.wait(ASK_AGAIN_SECONDS, condition):
+        while not recorder.wait(min(ASK_AGAIN_SECONDS, deadline.remaining), condition):
             if deadline.is_over:
                 return False
             for caller in self.live_callers():
