@@ -8,6 +8,7 @@ import msgspec
 import pytest
 
 from coreto.cli import main
+from coreto.journal import file
 from coreto.journal.events import Received, Sent
 from coreto.journal.events_on_disk import (
     StoredEvents,
@@ -87,12 +88,61 @@ def test_export_in_one_pass_links_a_receipt_to_a_message_of_long_ago(monkeypatch
 
 
 @pytest.mark.parametrize("name", ["plot-kill", "kill-5"])
-def test_export_in_one_pass_has_the_order_of_the_whole_journal(name, monkeypatch):
-    monkeypatch.setattr(causal_order, "READ_AHEAD_EVENTS", 100)
+@pytest.mark.parametrize("lanes", [(), ("s1", "s2")])
+@pytest.mark.parametrize("kinds", [ALL_KINDS, ("election",), ("ack", "heartbeats")])
+def test_export_in_one_pass_equals_that_of_the_whole_journal(name, lanes, kinds, monkeypatch):
     events = read_journal(PICTURES / f"{name}.jsonl")[1]
+    expected = list(shiviz_log(exported_steps(events, DiagramFilter(lanes=lanes, kinds=kinds))))
+    monkeypatch.setattr(causal_order, "READ_AHEAD_EVENTS", 100)
     blocks = map(list, batched(events, 20, strict=False))
-    in_one_pass = list(shiviz_log(exported_steps_of_stream(blocks)))
-    assert in_one_pass == list(shiviz_log(exported_steps(events, DiagramFilter(kinds=ALL_KINDS))))
+    assert list(shiviz_log(exported_steps_of_stream(blocks, lanes, kinds))) == expected
+
+
+def test_short_journal_is_exported_in_causal_order_however_skewed_its_clocks_are():
+    received = Received(role="server", lane="b", peer="a", kind="x", message="m1", time=1)
+    sent = Sent(role="server", lane="a", peer="b", kind="x", message="m1", time=60)
+    assert [event for event, _hop in exported_steps_of_stream([[received], [sent]])] == [sent, received]
+
+
+def test_end_of_a_long_journal_is_sorted_block_by_block(monkeypatch):
+    monkeypatch.setattr(causal_order, "READ_AHEAD_EVENTS", 3)
+    blocks = [[Sent(role="server", lane="a", peer="b", kind="x", time=time)] for time in range(5)]
+    assert list(causal_order._reading_ahead(blocks)) == list(zip(blocks, [1, 2, 3, 4, math.inf], strict=True))
+
+
+def test_export_of_some_lanes_has_a_message_whose_sender_knew_only_an_address():
+    sent = Sent(role="server", lane="a", peer="10.0.0.2", kind="hello", message="m1", time=1)
+    received = Received(role="server", lane="b", peer="a", kind="hello", message="m1", time=2)
+    steps = exported_steps_of_stream([[sent], [received]], lanes=("a", "b"))
+    assert [event for event, _hop in steps] == [sent, received]
+
+
+@pytest.mark.parametrize("flags", ["", "--lanes s1,s2", "--kinds election"])
+def test_export_decodes_a_large_journal_once(flags, monkeypatch, capsys, tmp_path):
+    header, all_events = read_journal(JOURNAL)
+    path = tmp_path / "large.jsonl"
+    file.write_journal(path, msgspec.structs.replace(header, version=file.VERSION), all_events)
+    as_if_large(monkeypatch)
+    monkeypatch.setattr(file, "BLOCK_BYTES", path.stat().st_size // 4)
+    decoded_counts = []
+    events_of = file._events_of
+
+    def counting(lines):
+        events = events_of(lines)
+        decoded_counts.append(len(events))
+        return events
+
+    monkeypatch.setattr(file, "_events_of", counting)
+    assert main(["export", "lines", str(path), *flags.split()]) == 0
+    assert capsys.readouterr().out
+    assert sum(decoded_counts) - len(all_events) <= decoded_counts[0]  # the first block also validates the flags
+
+
+@pytest.mark.parametrize("flags", ["--lanes s1,s9", "--kinds eleition"])
+def test_export_with_a_mistyped_filter_writes_nothing(flags, monkeypatch, capsys):
+    as_if_large(monkeypatch)
+    assert main(["export", "lines", str(JOURNAL), *flags.split()]) == 2
+    assert capsys.readouterr().out == ""
 
 
 def test_very_late_message_is_not_reported_as_lost(monkeypatch, tmp_path):

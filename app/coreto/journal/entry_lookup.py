@@ -18,23 +18,29 @@ KINDS_WITH_ENTRIES = frozenset({"append", "entries", "mend_give"})
 """Kinds of messages that carry entries."""
 
 
+class EntryDetector:
+    """Recognises the events about some log entries, among events in order. Of the events about one entry with the same
+    type, role, peer and kind, only the first counts: every later `ack` confirms it again, for example."""
+
+    def __init__(self, indexes: Iterable[int] = ()) -> None:
+        self.indexes = set(indexes)
+        self._seen_indexes: dict[tuple[object, ...], set[int]] = defaultdict(set)
+
+    def is_about_entries(self, event: Event) -> bool:
+        concerned = _concerned_indexes(event)
+        if not concerned:
+            return False
+        peer_and_kind = (event.peer, event.kind) if isinstance(event, Message) else ()
+        seen = self._seen_indexes[type(event), event.lane, *peer_and_kind]
+        new_indexes = [index for index in self.indexes - seen if index in concerned]
+        seen.update(new_indexes)
+        return bool(new_indexes)
+
+
 def events_about_entries(events: Iterable[Event], indexes: Collection[int]) -> list[Event]:
-    """Return the events that concern the entries at `indexes`, and every change of coordinator. Of the events about one
-    entry with the same type, role, peer and kind, keep only the first: every later `ack` confirms it again, for
-    example."""
-    matching_events: list[Event] = []
-    unseen_indexes: dict[tuple[object, ...], set[int]] = defaultdict(lambda: set(indexes))
-    for event in events:
-        if isinstance(event, RoleChanged):
-            if event.state == "coordinator":
-                matching_events.append(event)
-        elif concerned := _concerned_indexes(event):
-            peer_and_kind = (event.peer, event.kind) if isinstance(event, Message) else ()
-            unseen = unseen_indexes[type(event), event.lane, *peer_and_kind]
-            if new_indexes := [index for index in unseen if index in concerned]:
-                unseen.difference_update(new_indexes)
-                matching_events.append(event)
-    return matching_events
+    """Return the events that `EntryDetector` finds for the entries at `indexes`, and every change of coordinator."""
+    detector = EntryDetector(indexes)
+    return [event for event in events if _is_new_coordinator(event) or detector.is_about_entries(event)]
 
 
 def is_acknowledgement(event: Event) -> bool:
@@ -52,6 +58,10 @@ def requests_answered(event: Message, index: int) -> list[str]:
 
 def entry_at(event: Applied, index: int) -> AppliedEntry:
     return event.entries[index - event.first]
+
+
+def _is_new_coordinator(event: Event) -> bool:
+    return isinstance(event, RoleChanged) and event.state == "coordinator"
 
 
 def _concerned_indexes(event: Event) -> Collection[int]:

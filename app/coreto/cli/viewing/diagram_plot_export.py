@@ -63,7 +63,7 @@ def run_pictures(options: argparse.Namespace) -> int:
     try:
         paths = [Path(file) for file in options.files]
         captures = [path for path in paths if is_capture(path)]
-        if not captures and _is_whole_export(options):
+        if not captures and _suits_one_pass(options):
             return _export_in_one_pass(paths[0], options)
         capture_journals = [_read_captures(captures, options)] if captures else []  # it shows its own progress
         with WorkingLine() as progress_line:
@@ -178,23 +178,32 @@ def _export(header: Header, events: Sequence[Event], options: argparse.Namespace
     return _export_steps(header, exported_steps(events, filters), options, progress_line)
 
 
-def _is_whole_export(options: argparse.Namespace) -> bool:
-    """Whether the command writes out every event of one journal, so that none depends on a much later one."""
+def _suits_one_pass(options: argparse.Namespace) -> bool:
+    """Whether the command exports one journal, and no event's selection depends on a much later one."""
     if options.command != "export" or options.format == "page" or len(options.files) > 1:
         return False
-    if any((options.since, options.until, options.around, options.last)):
+    if any((options.around, options.last, options.entry, options.channel)):
         return False
-    if any((options.lanes, options.kinds, options.entry, options.channel)):
+    if options.since or options.until:  # with an index, only that period is sorted, which is faster
         return False
     with JournalReader(Path(options.files[0])) as reader:
-        return reader.header.command not in COMMANDS_WITH_FINDINGS
+        if reader.header.command in COMMANDS_WITH_FINDINGS:
+            return False
+        return not (options.lanes or options.kinds) or _knows_filter_names(reader, options)
+
+
+def _knows_filter_names(reader: JournalReader, options: argparse.Namespace) -> bool:
+    """Whether the journal's beginning has all the lanes and kinds. A mistyped one is refused before anything is
+    written, and that takes the whole journal."""
+    events = reader.first_events()
+    return set(options.lanes or ()) <= set(_lanes_of(events)) and set(options.kinds or ()) <= set(_kinds_of(events))
 
 
 def _export_in_one_pass(path: Path, options: argparse.Namespace) -> int:
     with WorkingLine() as progress_line, JournalReader(path) as reader:
         blocks = stream_as_far_as_possible(path, reader, progress_line)
         first_block = next(blocks)  # a journal without events is refused before anything is written
-        steps = exported_steps_of_stream(chain([first_block], blocks))
+        steps = exported_steps_of_stream(chain([first_block], blocks), options.lanes or (), options.kinds or ALL_KINDS)
         return _export_steps(reader.header, steps, options, progress_line)
 
 
@@ -213,13 +222,9 @@ def _filters(
     lanes = options.lanes or ()
     kinds = options.kinds or ()
     if lanes:
-        peers = {getattr(event, "peer", "") for event in events} - {""}
-        _require_among(lanes, sorted({event.lane for event in events} | peers))
+        _require_among(lanes, _lanes_of(events))
     if kinds:
-        own_kinds = [kind for category_kinds in CATEGORIES.values() for kind in category_kinds]
-        # Only the messages of a capture have a `pattern`. Their kinds are that system's own words.
-        captured_kinds = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})
-        _require_among(kinds, [*CATEGORIES, *(captured_kinds or own_kinds)])
+        _require_among(kinds, _kinds_of(events))
     about_entries = bool(options.entry or options.channel)
     return DiagramFilter(
         window=_window(events, options, whole_window(events) if about_entries else fallback_window),
@@ -230,6 +235,24 @@ def _filters(
         max_events=getattr(options, "most", None) or max_events,
         by_the_book=getattr(options, "by_the_book", False),
     )
+
+
+def _lanes_of(events: Iterable[Event]) -> list[str]:
+    """Return the names that `--lanes` accepts."""
+    lanes = set()
+    for event in events:
+        lanes.add(event.lane)
+        if peer := getattr(event, "peer", ""):
+            lanes.add(peer)
+    return sorted(lanes)
+
+
+def _kinds_of(events: Iterable[Event]) -> list[str]:
+    """Return the names that `--kinds` accepts."""
+    own_kinds = [kind for category_kinds in CATEGORIES.values() for kind in category_kinds]
+    # Only the messages of a capture have a `pattern`. Their kinds are that system's own words.
+    captured_kinds = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})
+    return [*CATEGORIES, *(captured_kinds or own_kinds)]
 
 
 def _require_among(names: Sequence[str], choices: Sequence[str]) -> None:
@@ -274,8 +297,12 @@ def _write_parts(parts: Iterable[str], path: Path, progress_line: WorkingLine) -
 
 
 def _print_text(text: str) -> None:
+    text = text.removesuffix("\n")
+    if text.isascii() and not sys.stdout.isatty():  # no line needs escaping
+        write_lines(sys.stdout, [text])
+        return
     # Not `splitlines`, which would also break a JSON string at a character such as U+2028.
-    write_lines(sys.stdout, text.removesuffix("\n").split("\n"))
+    write_lines(sys.stdout, text.split("\n"))
 
 
 def _write(text: str, path: Path) -> int:

@@ -14,7 +14,7 @@ import math
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from heapq import heappop, heappush, heapreplace
-from itertools import chain
+from itertools import chain, starmap
 from operator import attrgetter
 
 import msgspec
@@ -43,7 +43,7 @@ class Hop(msgspec.Struct, gc=False):
     is_delivered: bool = False
     """Whether the stream has passed its receipt by the addressee."""
     receivers: tuple[str, ...] = ()
-    """The lanes that have received it so far. A publication has several."""
+    """The lanes that receive it, as `with_receivers` notes them. A publication has several."""
     is_shown: bool = False
     """Whether the diagram shows the `Sent`, and must therefore show its receipts."""
     is_counted: bool = False
@@ -102,26 +102,35 @@ def _reading_ahead(blocks: Iterable[list[Event]]) -> Iterator[tuple[Sequence[Eve
     held: deque[list[Event]] = deque()
     earliest_times: deque[float] = deque()
     held_count = 0
+    is_short = True
     for block in filter(None, blocks):
         held.append(block)
         earliest_times.append(min(map(attrgetter("time"), block)))
         held_count += len(block)
         while held_count - len(held[0]) >= READ_AHEAD_EVENTS:
+            is_short = False
             held_count -= len(held[0])
             earliest_times.popleft()
             yield held.popleft(), min(earliest_times)
+    # A short journal is sorted as a whole, which allows for any skew. Otherwise small blocks are faster.
+    while not is_short and len(held) > 1:
+        earliest_times.popleft()
+        yield held.popleft(), min(earliest_times)
     yield list(chain.from_iterable(held)), math.inf
 
 
 def _sort_blocks(
     blocks: Iterable[tuple[Sequence[Event], float]], sorter: _CausalSorter, omitted_types: frozenset[type[Event]]
 ) -> Iterator[Step]:
-    for block, earliest_later_time in blocks:
+    def sort_block(block: Sequence[Event], earliest_later_time: float) -> list[Step]:
         sorter.add([event for event in block if type(event) not in omitted_types])
-        yield from sorter.take_until(earliest_later_time - SKEW_SECONDS)
+        steps = sorter.take_until(earliest_later_time - SKEW_SECONDS)
         while sorter.give_up_waiting(earliest_later_time - 2 * SKEW_SECONDS):
-            yield from sorter.take_until(earliest_later_time - SKEW_SECONDS)
+            steps += sorter.take_until(earliest_later_time - SKEW_SECONDS)
         sorter.forget_old_hops()
+        return steps
+
+    return chain.from_iterable(starmap(sort_block, blocks))
 
 
 class _CausalSorter:
@@ -155,8 +164,9 @@ class _CausalSorter:
                 hops[event.message] = Hop(event.lane, event.peer)
         self._count = position
 
-    def take_until(self, time: float) -> Iterator[Step]:
-        """Yield the queued events up to a time, except those that wait for a message. This runs once for each event."""
+    def take_until(self, time: float) -> list[Step]:
+        """Take the queued events up to a time, except those that wait for a message. The loop runs for each event."""
+        steps: list[Step] = []
         queues, heads, hops, waiting = self._queues, self._heads, self._hops, self._waiting
         while heads and heads[0][0] <= time:
             _time, position, event = heads[0]
@@ -183,7 +193,8 @@ class _CausalSorter:
                 if waiting:
                     for receipt in waiting.pop(event.message, ()):
                         heappush(heads, receipt)
-            yield event, hop
+            steps.append((event, hop))
+        return steps
 
     def give_up_waiting(self, time: float) -> bool:
         """Release the oldest receipt that waits, unless it is later than `time`. Return whether there was one.
@@ -215,6 +226,18 @@ class _CausalSorter:
             else:
                 undelivered_count += 1
         self._hops_max = len(hops) + HOPS_KEPT
+
+
+def with_receivers(steps: Iterable[Step]) -> Iterator[Step]:
+    """Yield each step `READ_AHEAD_EVENTS` late, so that the `receivers` of a message are known at its `Sent`."""
+    held: deque[Step] = deque()
+    for event, hop in steps:
+        if hop is not None and type(event) is Received:
+            hop.receivers += (event.lane,)
+        held.append((event, hop))
+        if len(held) > READ_AHEAD_EVENTS:
+            yield held.popleft()
+    yield from held
 
 
 def with_textbook_clocks(steps: Iterable[Step]) -> Iterator[Step]:

@@ -11,12 +11,13 @@ from __future__ import annotations
 
 import math
 from collections import Counter, deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 
 import msgspec
 
 from coreto.journal import events as ev
+from coreto.journal.entry_lookup import EntryDetector
 from coreto.journal.event import Event
 from coreto.journal.events import Halted, PublicationsReceived, RoleEnded, RoleStarted
 from coreto.journal.events_on_disk import StoredEvents, between, events_near, state_events
@@ -37,9 +38,17 @@ from coreto.views.picture.causal_order import (
     Step,
     causal_order,
     causal_order_of_stream,
+    with_receivers,
     with_textbook_clocks,
 )
-from coreto.views.picture.focus import election_events, entry_events, id_of, publication_indexes, tapped_publications
+from coreto.views.picture.focus import (
+    election_entries,
+    election_events,
+    entry_events,
+    id_of,
+    publication_indexes,
+    tapped_publications,
+)
 from coreto.views.picture.windows import (
     MARGIN_AFTER,
     MARGIN_BEFORE,
@@ -123,10 +132,24 @@ def exported_steps(events: Sequence[Event], filters: DiagramFilter) -> Iterator[
     return _without_messages_to_own_lane(_drawable_steps(events))
 
 
-def exported_steps_of_stream(blocks: Iterable[list[Event]]) -> Iterator[Step]:
-    """Like `exported_steps` without filters, reading the events only once. They must contain no findings, since a later
-    event may withdraw one."""
-    return _without_messages_to_own_lane(causal_order_of_stream(blocks, _SNAPSHOT_TYPES))
+def exported_steps_of_stream(
+    blocks: Iterable[list[Event]], lanes: tuple[str, ...] = (), kinds: tuple[str, ...] = ALL_KINDS
+) -> Iterator[Step]:
+    """Like `exported_steps`, reading the events only once. They must contain no findings, since a later event may
+    withdraw one."""
+    if not lanes and kinds == ALL_KINDS:
+        return _without_messages_to_own_lane(causal_order_of_stream(blocks, _SNAPSHOT_TYPES))
+    focus = EntryDetector()
+
+    def noting_elections() -> Iterator[list[Event]]:
+        """An event may name an election's entry only after it was applied, but the sorter reads ahead."""
+        for block in blocks:
+            focus.indexes |= election_entries(state_events(block))
+            yield block
+
+    steps = causal_order_of_stream(noting_elections(), _SNAPSHOT_TYPES)
+    matcher = _Matcher(DiagramFilter(lanes=lanes, kinds=kinds), Window(-math.inf, math.inf), focus.is_about_entries)
+    return matcher.matching_steps(with_receivers(steps) if lanes else steps)
 
 
 def _without_messages_to_own_lane(steps: Iterable[Step]) -> Iterator[Step]:
@@ -190,77 +213,28 @@ def _last_receipt_times(events: Sequence[Event]) -> dict[str, float]:
     return times
 
 
-class _EventPicker:
-    """Applies the filters of a diagram. It reads the events several times, and keeps only those that it picks. An
-    event's *position* is its index in the causal order."""
+class _Matcher:
+    """Applies a window and the filters to steps. With a filter on lanes, they must come from `with_receivers`."""
 
-    def __init__(self, events: Sequence[Event], filters: DiagramFilter, window: Window) -> None:
-        # Unless the user has set a filter, an election shows only the servers, and the messages of the election.
-        if window.is_election and not (filters.kinds or filters.lanes or filters.is_about_entries):
-            filters = msgspec.structs.replace(filters, kinds=("election",), lanes=_servers(events))
-        self._events = events
+    def __init__(self, filters: DiagramFilter, window: Window, is_in_focus: Callable[[Event], bool]) -> None:
         self._filters = filters
-        self._asked_window = window
-        self._steps_in_memory = None if isinstance(events, StoredEvents) else list(self._read_steps())
-        self._window = self._window_around_focus() if filters.is_about_entries else window
-        self._unexpected_receivers = self._find_unexpected_receivers() if filters.lanes else {}
+        self._window = window
+        self._is_in_focus = is_in_focus
 
-    def selection(self) -> Selection:
-        picked = self._pick_latest() if self._asked_window.last else self._pick_by_priority()
-        # For "the last N events", the older ones were not asked for, so the footer does not count them as left out.
-        first_counted = min(picked, default=0) if self._asked_window.last else 0
-        shown: list[Step] = []
-        left_out: Counter[str] = Counter()
-        for position, (event, hop) in enumerate(self._steps()):
-            if self._is_shown(event, hop, is_picked=position in picked):
-                shown.append((event, hop))
-            elif position >= first_counted and self._window.contains(event) and not isinstance(event, INFERENCES):
-                _count_by_kind(left_out, event, hop)
-        start_time = shown[0][0].time if shown else self._asked_window.since
-        changes = state_events(self._events)
-        return Selection(
-            history=History.of(shown),
-            earlier=tuple(event for event in changes if event.time < start_time),
-            left_out={kind: left_out[kind] for kind in sorted(left_out, key=lambda kind: (-left_out[kind], kind))},
-            window=self._asked_window,
-            seen_until=_last_receipt_times(self._events),
-            by_the_book=self._filters.by_the_book,
-            inferences=tuple(event for event in changes if isinstance(event, INFERENCES)),
-        )
-
-    def matching_steps(self) -> Iterator[Step]:
+    def matching_steps(self, steps: Iterable[Step]) -> Iterator[Step]:
         """Yield every event that the filters allow, with the receipts of its messages."""
-        return (
-            (event, hop)
-            for event, hop, matches in self._filtered_steps()
-            if self._is_shown(event, hop, is_picked=matches)
-        )
+        for event, hop, matches in self.marked_steps(steps):
+            if self.is_shown(event, hop, is_picked=matches):
+                yield event, hop
 
-    def _pick_latest(self) -> set[int]:
-        matching = (position for position, (_event, _hop, matches) in enumerate(self._filtered_steps()) if matches)
-        return set(deque(matching, self._asked_window.last))
+    def marked_steps(self, steps: Iterable[Step]) -> Iterator[tuple[Event, Hop | None, bool]]:
+        """Yield each step, and whether the window and the filters allow it."""
+        heartbeats = HeartbeatDetector()
+        for event, hop in steps:
+            is_heartbeat = heartbeats.is_heartbeat(event)
+            yield event, hop, self._window.contains(event) and self._matches_filter(event, hop, is_heartbeat)
 
-    def _pick_by_priority(self) -> set[int]:
-        """Fill the diagram group by group. The focus and the state events are shown even beyond `max_events`."""
-        max_events = self._filters.max_events
-        groups: dict[str, list[int]] = {group: [] for group in (*_ALWAYS_SHOWN, *CATEGORIES)}
-        for position, (event, _hop, matches) in enumerate(self._filtered_steps()):
-            if matches:
-                group = "focus" if id_of(event) in self._focus_ids else category_of(event)
-                if group in _ALWAYS_SHOWN or len(groups[group]) <= max_events:  # one more shows that it does not fit
-                    groups[group].append(position)
-        picked: set[int] = set()
-        for group, positions in groups.items():
-            capacity = max(0, max_events - len(picked))
-            if len(positions) > capacity and group not in _ALWAYS_SHOWN:
-                # Show a category completely or not at all, unless the diagram would be almost empty.
-                if len(picked) < EVENTS_MIN:
-                    picked.update(positions[:capacity])
-                break
-            picked.update(positions)
-        return picked
-
-    def _is_shown(self, event: Event, hop: Hop | None, *, is_picked: bool) -> bool:
+    def is_shown(self, event: Event, hop: Hop | None, *, is_picked: bool) -> bool:
         """Whether an event is picked, or is the arrival of a message that is. Call this once for each step."""
         if hop is None:
             return is_picked
@@ -268,58 +242,13 @@ class _EventPicker:
             hop.is_shown = is_picked
         return is_picked or (hop.is_shown and self._is_in_selected_lanes(event, hop))
 
-    # Reading.
-
-    def _steps(self) -> Iterable[Step]:
-        return self._read_steps() if self._steps_in_memory is None else self._steps_in_memory
-
-    def _read_steps(self) -> Iterator[Step]:
-        steps = _drawable_steps(self._events)
-        return with_textbook_clocks(steps) if self._filters.by_the_book else steps
-
-    def _filtered_steps(self) -> Iterator[tuple[Event, Hop | None, bool]]:
-        """Yield each step, and whether the window and the filters allow it."""
-        heartbeats = HeartbeatDetector()
-        for event, hop in self._steps():
-            is_heartbeat = heartbeats.is_heartbeat(event)
-            yield event, hop, self._window.contains(event) and self._matches_filter(event, hop, is_heartbeat)
-
-    # The focus.
-
-    @cached_property
-    def _focus(self) -> list[Event]:
-        window = self._asked_window
-        if self._steps_in_memory is None:
-            events = between(self._events, window.since, window.until)
-        else:
-            events = [event for event, _hop in self._steps_in_memory if window.contains(event)]
-        if self._filters.is_about_entries:
-            return _entry_focus(events, self._filters)
-        if is_tapped(self._events):
-            return [event for event in state_events(events) if isinstance(event, ev.CoordinatorNamed | ev.Found)]
-        return election_events(events)
-
-    @cached_property
-    def _focus_ids(self) -> set[str]:
-        # An announcement or a finding in a tapped system stands for the message that shows it.
-        names_message = ev.CoordinatorNamed | ev.Found
-        return {event.message if isinstance(event, names_message) else id_of(event) for event in self._focus} - {""}
-
-    def _window_around_focus(self) -> Window:
-        """Return the time span of the focus, with the arrivals of its messages."""
-        in_window = (event for event, _hop in self._steps() if self._asked_window.contains(event))
-        times = [event.time for event in in_window if id_of(event) in self._focus_ids]
-        return Window(min(times, default=0.0) - MARGIN_BEFORE, max(times, default=0.0) + MARGIN_AFTER)
-
-    # The filters.
-
     def _matches_filter(self, event: Event, hop: Hop | None, is_heartbeat: bool) -> bool:
         if not self._is_in_selected_lanes(event, hop) or (isinstance(event, Sent) and _is_to_own_lane(event)):
             return False
         if not isinstance(event, Message):
             return self._state_event_matches_filter(event)
         if self._filters.is_about_entries:
-            return id_of(event) in self._focus_ids
+            return self._is_in_focus(event)
         if kinds := self._filters.kinds:
             return event.kind in kinds or ("heartbeats" if is_heartbeat else category_of(event)) in kinds
         return not is_heartbeat and event.pattern != "subscription"
@@ -328,7 +257,7 @@ class _EventPicker:
         # Not messages, but as frequent: applied log entries, and lines that a tapped container printed.
         if isinstance(event, Traffic):
             kinds = self._filters.kinds
-            return "applied" in kinds or "log" in kinds or id_of(event) in self._focus_ids
+            return "applied" in kinds or "log" in kinds or self._is_in_focus(event)
         if isinstance(event, INFERENCES):
             return "members" in self._filters.kinds
         if isinstance(event, PublicationsReceived):
@@ -351,19 +280,117 @@ class _EventPicker:
         if not isinstance(event, Message) or (event.kind == "announcement" and not event.pattern):
             return (event.lane,)
         if isinstance(event, Sent):
-            return self._unexpected_receivers.get(event.message, (event.peer,))
+            # The `peer` may not name the receiver: a server that has just started knows others only by address.
+            return hop.receivers if hop is not None and hop.receivers else (event.peer,)
         return (event.peer if hop is None else hop.sender,)
 
-    def _find_unexpected_receivers(self) -> dict[str, tuple[str, ...]]:
-        """Return the lanes that a message reached, if they are not just the `peer` of its `Sent`. A server that has
-        just started may know another only by its address, for example."""
-        receivers = {}
-        for event, hop in self._steps():
-            if hop is not None and isinstance(event, Received):
-                hop.receivers += (event.lane,)
-                if set(hop.receivers) != {hop.addressee}:
-                    receivers[event.message] = hop.receivers
-        return receivers
+
+class _EventPicker:
+    """Applies the filters of a diagram. It reads the events several times, and keeps only those that it picks. An
+    event's *position* is its index in the causal order."""
+
+    def __init__(self, events: Sequence[Event], filters: DiagramFilter, window: Window) -> None:
+        # Unless the user has set a filter, an election shows only the servers, and the messages of the election.
+        if window.is_election and not (filters.kinds or filters.lanes or filters.is_about_entries):
+            filters = msgspec.structs.replace(filters, kinds=("election",), lanes=_servers(events))
+        self._events = events
+        self._filters = filters
+        self._asked_window = window
+        self._steps_in_memory = None if isinstance(events, StoredEvents) else list(self._read_steps())
+        self._window = self._window_around_focus() if filters.is_about_entries else window
+        self._matcher = _Matcher(filters, self._window, self._is_in_focus)
+
+    def selection(self) -> Selection:
+        picked = self._pick_latest() if self._asked_window.last else self._pick_by_priority()
+        # For "the last N events", the older ones were not asked for, so the footer does not count them as left out.
+        first_counted = min(picked, default=0) if self._asked_window.last else 0
+        shown: list[Step] = []
+        left_out: Counter[str] = Counter()
+        for position, (event, hop) in enumerate(self._steps()):
+            if self._matcher.is_shown(event, hop, is_picked=position in picked):
+                shown.append((event, hop))
+            elif position >= first_counted and self._window.contains(event) and not isinstance(event, INFERENCES):
+                _count_by_kind(left_out, event, hop)
+        start_time = shown[0][0].time if shown else self._asked_window.since
+        changes = state_events(self._events)
+        return Selection(
+            history=History.of(shown),
+            earlier=tuple(event for event in changes if event.time < start_time),
+            left_out={kind: left_out[kind] for kind in sorted(left_out, key=lambda kind: (-left_out[kind], kind))},
+            window=self._asked_window,
+            seen_until=_last_receipt_times(self._events),
+            by_the_book=self._filters.by_the_book,
+            inferences=tuple(event for event in changes if isinstance(event, INFERENCES)),
+        )
+
+    def matching_steps(self) -> Iterator[Step]:
+        return self._matcher.matching_steps(self._steps())
+
+    def _pick_latest(self) -> set[int]:
+        marked_steps = self._matcher.marked_steps(self._steps())
+        matching = (position for position, (_event, _hop, matches) in enumerate(marked_steps) if matches)
+        return set(deque(matching, self._asked_window.last))
+
+    def _pick_by_priority(self) -> set[int]:
+        """Fill the diagram group by group. The focus and the state events are shown even beyond `max_events`."""
+        max_events = self._filters.max_events
+        groups: dict[str, list[int]] = {group: [] for group in (*_ALWAYS_SHOWN, *CATEGORIES)}
+        for position, (event, _hop, matches) in enumerate(self._matcher.marked_steps(self._steps())):
+            if matches:
+                group = "focus" if self._is_in_focus(event) else category_of(event)
+                if group in _ALWAYS_SHOWN or len(groups[group]) <= max_events:  # one more shows that it does not fit
+                    groups[group].append(position)
+        picked: set[int] = set()
+        for group, positions in groups.items():
+            capacity = max(0, max_events - len(picked))
+            if len(positions) > capacity and group not in _ALWAYS_SHOWN:
+                # Show a category completely or not at all, unless the diagram would be almost empty.
+                if len(picked) < EVENTS_MIN:
+                    picked.update(positions[:capacity])
+                break
+            picked.update(positions)
+        return picked
+
+    # Reading.
+
+    def _steps(self) -> Iterable[Step]:
+        return self._read_steps() if self._steps_in_memory is None else self._steps_in_memory
+
+    def _read_steps(self) -> Iterator[Step]:
+        steps = _drawable_steps(self._events)
+        if self._filters.lanes:
+            steps = with_receivers(steps)
+        return with_textbook_clocks(steps) if self._filters.by_the_book else steps
+
+    # The focus.
+
+    @cached_property
+    def _focus(self) -> list[Event]:
+        window = self._asked_window
+        if self._steps_in_memory is None:
+            events = between(self._events, window.since, window.until)
+        else:
+            events = [event for event, _hop in self._steps_in_memory if window.contains(event)]
+        if self._filters.is_about_entries:
+            return _entry_focus(events, self._filters)
+        if is_tapped(self._events):
+            return [event for event in state_events(events) if isinstance(event, ev.CoordinatorNamed | ev.Found)]
+        return election_events(events)
+
+    @cached_property
+    def _focus_ids(self) -> set[str]:
+        # An announcement or a finding in a tapped system stands for the message that shows it.
+        names_message = ev.CoordinatorNamed | ev.Found
+        return {event.message if isinstance(event, names_message) else id_of(event) for event in self._focus} - {""}
+
+    def _is_in_focus(self, event: Event) -> bool:
+        return id_of(event) in self._focus_ids
+
+    def _window_around_focus(self) -> Window:
+        """Return the time span of the focus, with the arrivals of its messages."""
+        in_window = (event for event, _hop in self._steps() if self._asked_window.contains(event))
+        times = [event.time for event in in_window if self._is_in_focus(event)]
+        return Window(min(times, default=0.0) - MARGIN_BEFORE, max(times, default=0.0) + MARGIN_AFTER)
 
 
 def _count_by_kind(counts: Counter[str], event: Event, hop: Hop | None) -> None:

@@ -98,8 +98,8 @@ def _shiviz_events(steps: Iterable[Step]) -> Iterator[str]:
 def _shiviz_template(lane: str, clock: VectorClock) -> str:
     """Return an event's two lines, with placeholders for the vector's values, the time, the stamp and the text."""
     keys = (msgspec.json.encode(_shiviz_host(other)).decode().replace("%", "%%") for other in clock)
-    vector = ", ".join(f"{key}: %d" for key in keys)
-    return f"{_shiviz_host(lane).replace('%', '%%')} {{{vector}}} %.6f %d\n%s\n"
+    vector = ", ".join(f"{key}: %s" for key in keys)
+    return f"{_shiviz_host(lane).replace('%', '%%')} {{{vector}}} %.6f %s\n%s\n"
 
 
 def _shiviz_host(lane: str) -> str:

@@ -30,8 +30,20 @@ def election_events(events: Sequence[Event]) -> list[Event]:
     changes = state_events(events)
     candidates = {event.name for event in changes if isinstance(event, ev.RoleChanged) and event.state == "candidate"}
     messages = [event for event in events if isinstance(event, Message) and _belongs_to_election(event, candidates)]
-    first_entry_events = _traffic_about_entries(events, _election_entries(changes))
+    first_entry_events = _traffic_about_entries(events, election_entries(changes))
     return [*_without_repeats(messages), *first_entry_events, *_first_replies(events)]
+
+
+def election_entries(events: Iterable[Event]) -> set[int]:
+    """Return the log indexes of each new coordinator's first entry (its noop), and of its first acknowledged write."""
+    indexes = set()
+    for event in events:
+        match event:
+            case ev.RoleChanged(state="establishing", index=index) | ev.FirstAcknowledged(index=index):
+                indexes.add(index)
+            case _:
+                pass
+    return indexes
 
 
 def entry_events(events: Sequence[Event], indexes: set[int]) -> list[Event]:
@@ -65,18 +77,6 @@ def tapped_publications(events: Iterable[Event], topic: str) -> list[Event]:
 def _traffic_about_entries(events: Iterable[Event], indexes: set[int]) -> list[Event]:
     found = events_about_entries(events, indexes)
     return [event for event in found if isinstance(event, Traffic) and not isinstance(event, Snapshot)]
-
-
-def _election_entries(events: Iterable[Event]) -> set[int]:
-    """Return the log indexes of each new coordinator's first entry (its noop), and of its first acknowledged write."""
-    indexes = set()
-    for event in events:
-        match event:
-            case ev.RoleChanged(state="establishing", index=index) | ev.FirstAcknowledged(index=index):
-                indexes.add(index)
-            case _:
-                pass
-    return indexes
 
 
 def _belongs_to_election(event: Message, candidates: set[str]) -> bool:
