@@ -23,7 +23,7 @@ from coreto.net.sandbox import enter_network
 from coreto.net.sockets import AddressError, Context, Socket, bound_socket, send
 from coreto.net.worker import Worker
 from coreto.projects.check.program_record import content_of, number_at
-from coreto.projects.check.programs.network import listening_ports
+from coreto.projects.check.programs.network import CheckNetwork, listening_ports
 from coreto.projects.check.programs.recorder import CheckRecorder
 from coreto.projects.check.programs.server_calls import ProgramCaller
 from coreto.projects.check.programs.server_group_steps import (
@@ -104,7 +104,19 @@ class BerkeleyStep:
             return (number, address) if number and address else None
         group.sniffer.forget_time_messages()
         seconds = self._recorder.scaled_timeout(CLOCK_SECONDS)
-        group.keep_busy(seconds, lambda _record: group.sniffer.clock_packets(), messages=2 * self._sync_interval)
+
+        def has_seen_request(_record: object) -> bool:
+            # Each follower's first packet may be the reply to a request that has just been forgotten.
+            if len(group.sniffer.clock_packets()) >= len(group.callers):
+                return True
+            return self._asked_for_time(network) is not None
+
+        group.keep_busy(seconds, has_seen_request, messages=2 * self._sync_interval)
+        return self._asked_for_time(network)
+
+    def _asked_for_time(self, network: CheckNetwork) -> tuple[int, str] | None:
+        """Return the copy and the address that the latest time request went to."""
+        group = self._group
         for packet in reversed(group.sniffer.clock_packets()):
             # On a shared host, a packet's address doesn't tell the copies apart.
             number = group.copies.number_at(packet.target) if network.uses_separate_hosts else group.announced_copy()
