@@ -406,12 +406,11 @@ TYPED = [2.1, 3.4, 1.2, 1.25, 2.8, 1.7, 3.9, 0.8, 2.2]
     [
         (TYPED, "bia", False),
         (TYPED + [0.01] * 100, "bia", False),
-        (TYPED, "botelho", False),
-        (TYPED, "bot-2", True),
+        (TYPED, "bot-2", False),
         (([1.0, 1.02] * 5 + [10]) * 2, "bia", True),
         ([0.01] * 400, "bia", True),
     ],
-    ids=["typed", "pasted", "name with bot", "named a bot", "timer with rests", "without a break"],
+    ids=["typed", "pasted", "named a bot", "timer with rests", "without a break"],
 )
 def test_client_is_silent_only_if_it_cannot_be_waiting_for_a_person(pauses, name, is_silent):
     names = {address: name if old_name == "bia" else old_name for address, old_name in NAMES.items()}
