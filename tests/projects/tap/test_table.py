@@ -298,3 +298,16 @@ def test_list_says_nothing_about_two_servers_of_one_name():
     group = Namesakes().work(4)
     summary = tapped(group.wire).summary()
     assert list(values(summary, "listed").values()) == [True, None, None]
+
+
+def test_list_that_comes_as_a_map_with_each_heartbeat_is_read_down_to_one_server():
+    class MapInHeartbeats(Group):
+        def ask_reference(self, name, op):
+            if op == "rank":
+                super().ask_reference(name, op)
+            else:
+                alive = {server: self.ranks[server] for server in self._workers}
+                self.ask(name, "reference", {"op": "heartbeat", "name": name}, {"alive": alive})
+
+    group = MapInHeartbeats().work(4).kill("s3").kill("s2").work(4)
+    assert values(summary_of(group), "listed") == {"s1": True, "s2": False, "s3": False}

@@ -21,7 +21,7 @@ from coreto.projects.check.system.traffic import marks_in
 from coreto.projects.compose.plan import VISITOR
 from coreto.projects.tap.meaning.content import Message
 from coreto.projects.tap.meaning.words import says
-from coreto.projects.tap.table.reference import RankRow
+from coreto.projects.tap.table.reference import RankRow, ServerListReader
 
 READ_SECONDS = 0.5
 """A program is assumed to have acted on a message this many seconds after it has arrived."""
@@ -32,6 +32,15 @@ class CoordinatorClaim(NamedTuple):
 
     message: Message
     server: str
+
+
+class Listing(NamedTuple):
+    """A request that the reference answered with its list of servers (see `ServerList`)."""
+
+    request: Message
+    reply: Message
+    names: set[str]
+    has_marks: bool
 
 
 class TimeRequestChain(NamedTuple):
@@ -108,27 +117,18 @@ class Facts(ClientFacts):
         ]
 
     @cached_property
-    def server_listings(self) -> list[tuple[Message, Message]]:
-        """The requests that the reference answers with its list of servers, each with its reply.
-
-        A reply counts as a server list if it names several servers. One name is enough if the reply contains a list or
-        answers a list request. All requests with the same shape then count too, including those that got an empty list.
-        """
-        pairs = [
-            (message, self.replies[message.number])
-            for message in self.direct_messages
-            if message.receiver == self.reference and message.number in self.replies
-        ]
-        meaning = self.meaning
-        shapes = set()
-        for request, reply in pairs:
-            named_servers = meaning.servers_in(reply.wire)
-            names_several = len(named_servers) > 1 and len(self.servers) > 1
-            if names_several or (
-                named_servers and (any(leaf.is_listed for leaf in reply.leaves) or self.purpose(request) == "servers")
-            ):
-                shapes.add(meaning.shape(request.wire))
-        return [(request, reply) for request, reply in pairs if meaning.shape(request.wire) in shapes]
+    def server_listings(self) -> list[Listing]:
+        """The reference's lists of servers, as the table of programs reads them with the final meanings."""
+        reader = ServerListReader(self.meaning)
+        listings = []
+        for request in self.direct_messages:
+            if request.receiver != self.reference or request.number not in self.replies:
+                continue
+            reply = self.replies[request.number]
+            if server_list := reader.read(reply.wire, self.purpose(request)):
+                listings.append(Listing(request, reply, *server_list))
+        # If no list has a known name, the servers may be on it under other names.
+        return listings if any(listing.names for listing in listings) else []
 
     def first_list_without(self, outage: Outage) -> Message | None:
         """Return the first server list during an outage that includes a surviving server but not the killed one.
@@ -140,12 +140,11 @@ class Facts(ClientFacts):
             self.meaning.servers_in(message.wire) == {outage.name}
             for message in self.requests_to_reference.get(outage.name, ())[:3]
         )
-        for _request, reply in self.server_listings:
-            listed_servers = self.meaning.servers_in(reply.wire)
-            was_listed = was_listed or outage.name in listed_servers
-            is_during_outage = outage.since < reply.time < outage.until
-            if was_listed and is_during_outage and listed_servers and outage.name not in listed_servers:
-                return reply
+        for listing in self.server_listings:
+            was_listed = was_listed or outage.name in listing.names
+            is_during_outage = outage.since < listing.reply.time < outage.until
+            if was_listed and is_during_outage and listing.names and outage.name not in listing.names:
+                return listing.reply
         return None
 
     @cached_property

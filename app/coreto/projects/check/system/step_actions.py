@@ -339,9 +339,10 @@ class CheckClient:
             return
         # Only a real request for the list is repeated. Some references answer a heartbeat with the list, but the
         # checker must not send heartbeats in a server's place.
+        requests = [listing.request for listing in facts.server_listings]
         list_requests = [
             request
-            for request, _reply in facts.server_listings
+            for request in requests
             if facts.meaning.act(request.wire) == "servers"
             and dead_server not in facts.meaning.servers_in(request.wire)
         ]

@@ -595,9 +595,7 @@ class SystemSteps(CheckClient):
         if len(facts.kill_outages) > 1:
             return True  # everything else was observed during the first outage
         # If the latest lists of the reference still have the dead server, wait for its removal.
-        is_known = any(
-            outage.name in facts.meaning.servers_in(reply.wire) for _request, reply in facts.server_listings[-2:]
-        )
+        is_known = any(outage.name in listing.names for listing in facts.server_listings[-2:])
         if "list" in self._requirements and is_known and not facts.first_list_without(outage):
             return False
         calls_of_active_bots = [

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from itertools import combinations
+from typing import NamedTuple
 
 from coreto.journal.table_events import Cell
 from coreto.projects.tap.findings.listing import Case, Key
 from coreto.projects.tap.hosts import Hosts
 from coreto.projects.tap.meaning.content import content_of
+from coreto.projects.tap.meaning.message_kinds import Shape
 from coreto.projects.tap.meaning.reading import Meaning
 from coreto.projects.tap.meaning.words import says
 from coreto.projects.tap.message import Host, WireMessage
@@ -62,6 +64,39 @@ class RankRow(TableRow):
         return comparison
 
 
+class ServerList(NamedTuple):
+    """What a reply of the reference says about the servers."""
+
+    names: set[str]
+    has_marks: bool
+    """Whether it marks an entry as unavailable. Some references keep a dead server on the list that way."""
+
+
+class ServerListReader:
+    """Recognises the list of servers in the reference's replies, for the row `listed` and for `check system`."""
+
+    def __init__(self, meaning: Meaning) -> None:
+        self._meaning = meaning
+        self._listing_shapes: set[Shape] = set()
+        """The kinds of requests that have got a list. In their replies, even one name or none can be a list."""
+
+    def read(self, reply: WireMessage, act: str) -> ServerList | None:
+        """Take the replies in their order. Return None for one without a list."""
+        if self._meaning.is_refusal(reply):
+            return None
+        leaves = content_of(reply).leaves
+        entries = [leaf for leaf in leaves if leaf.is_listed]
+        names = self._meaning.servers_in(reply)
+        shape = self._meaning.shape(reply)
+        if act == "servers" or len(names) > 1 or (names and entries):
+            self._listing_shapes.add(shape)
+        elif shape not in self._listing_shapes:
+            return None
+        elif not names and not any(leaf.value in ([], {}) for leaf in leaves):
+            return None  # a reference may send its list only when that has changed
+        return ServerList(names, any(leaf.value is False or says("down", str(leaf.value)) for leaf in entries))
+
+
 class ListedRow(TableRow):
     """Compares the reference's list with the servers that are running."""
 
@@ -71,6 +106,7 @@ class ListedRow(TableRow):
     def __init__(self, meaning: Meaning, hosts: Hosts) -> None:
         super().__init__(meaning)
         self._hosts = hosts
+        self._lists = ServerListReader(meaning)
         self._pace = Pace()
         self._unheeded_beats: dict[Host, int] = {}
         """How many heartbeats each server has sent since a list last had it."""
@@ -82,20 +118,15 @@ class ListedRow(TableRow):
         self._unheeded_beats[request.sender] = self._unheeded_beats.get(request.sender, 0) + 1
 
     def on_reply(self, reply: WireMessage, act: str) -> None:
-        listed_leaves = [leaf for leaf in content_of(reply).leaves if leaf.is_listed]
-        if not (listed_leaves or act == "servers") or self._meaning.is_refusal(reply):
+        server_list = self._lists.read(reply, act)
+        if server_list is None:
             return
-        names = self._meaning.servers_in(reply)
-        if not names and act != "servers":
-            return
-        # Some references keep a dead server on the list, and mark it.
-        has_marks = any(leaf.value is False or says("down", str(leaf.value)) for leaf in listed_leaves)
         servers = [host for host in self._hosts.all if host.role == "server" and host.alias]
         alias_counts = Counter(host.alias for host in servers)
         for host in servers:
-            is_listed = host.name in names
+            is_listed = host.name in server_list.names
             is_ambiguous = alias_counts[host.alias] > 1  # the list cannot show which of the two it means
-            if is_ambiguous or (has_marks and not host.is_running):
+            if is_ambiguous or (server_list.has_marks and not host.is_running):
                 self.cells.pop(host, None)
             elif is_listed or host is not reply.receiver:  # some lists leave out the server that asked
                 self._note(host, Cell(is_listed, reply.time, reply.id))

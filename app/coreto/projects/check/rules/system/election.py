@@ -53,8 +53,8 @@ def _is_listed_as_alive(facts: Facts, outage: Outage) -> bool:
     survivors = facts.survivors_of(outage)
     removal = facts.first_list_without(outage)
     asks = any(
-        message.sender in survivors and outage.since < message.time < outage.until
-        for message, _reply in facts.server_listings
+        listing.request.sender in survivors and outage.since < listing.request.time < outage.until
+        for listing in facts.server_listings
     )
     # A removal just before the restart left the survivors no time to notice it.
     return asks and (removal is None or outage.until - removal.time < QUIET_SECONDS / 2)

@@ -111,7 +111,7 @@ def keeps_list(facts: Facts) -> Conclusion:
     """Check that the reference lists each live server once, with its rank, and removes one that has died."""
     if not facts.reference:
         return _without_reference(facts)
-    if not (lists := [reply for _request, reply in facts.server_listings]):
+    if not (lists := [listing.reply for listing in facts.server_listings]):
         return question(_("No list of servers was recognised."), needs="P24")
     if flaw := worst(_lists_twice(facts, reply) for reply in lists) or _lists_no_ranks(facts, lists):
         return flaw
@@ -141,12 +141,12 @@ def _lists_without(facts: Facts, server: str) -> Skipped:
     downtimes.append((facts.time_of_first("cut"), facts.time_of_first("heal")))
     lacking = []
     was_just_heard = False
-    for request, reply in facts.server_listings:
+    for request, reply, names, _has_marks in facts.server_listings:
         index = bisect(contacts, request.number, key=lambda contact: contact.number)
         # A reference may list only the servers other than the one that asks.
         if not index or server == request.sender:
             continue
-        if any(server in facts.meaning.servers_in(message.wire) for message in (reply, request)):
+        if server in names or server in facts.meaning.servers_in(request.wire):
             continue
         heard_at = contacts[index - 1].time
         was_down = any(since < reply.time and heard_at < until for since, until in downtimes)
@@ -191,16 +191,15 @@ def _list_after_death(facts: Facts, outage: Outage) -> Conclusion | None:
             _("{name} was removed from the list {seconds} s after it went down.", name=outage.name, seconds=seconds),
             removal,
         )
-    outage_lists = [reply for _request, reply in facts.server_listings if outage.since < reply.time < outage.until]
-    if not outage_lists or outage.name not in facts.meaning.servers_in(outage_lists[-1].wire):
+    listings = [listing for listing in facts.server_listings if outage.since < listing.reply.time < outage.until]
+    if not listings or outage.name not in listings[-1].names:
         return None
-    seconds = round(outage_lists[-1].time - outage.since)
+    last_list = listings[-1].reply
+    seconds = round(last_list.time - outage.since)
     sentence = _("{name} was still on the list {seconds} s after it went down.", name=outage.name, seconds=seconds)
-    if any(
-        leaf.is_listed and (leaf.value is False or says("down", str(leaf.value))) for leaf in outage_lists[-1].leaves
-    ):
-        return Conclusion("differs", sentence + " " + _("The list marks it as unavailable."), outage_lists[-1:])
-    return wrong(sentence, outage_lists[-1], programs=[outage.name]) if seconds >= LISTED_SECONDS - 5 else None
+    if listings[-1].has_marks:
+        return Conclusion("differs", sentence + " " + _("The list marks it as unavailable."), [last_list])
+    return wrong(sentence, last_list, programs=[outage.name]) if seconds >= LISTED_SECONDS - 5 else None
 
 
 def judge_interval(
