@@ -88,7 +88,7 @@ class Group:
         self.announce(winner)
 
     def announce(self, name):
-        self._publish(name, b"servers", op="elected", coordinator=name)
+        self.publish(name, b"servers", op="elected", coordinator=name)
 
     def work(self, seconds):
         for _second in range(seconds):
@@ -143,12 +143,12 @@ class Group:
         self.texts.append(fields["text"])
         self.missed.update(SERVERS.keys() - self._workers.keys())
         for _copy in range(1 + ("publishes twice" in self.mistakes)):
-            self._publish(server, b"geral", text=fields["text"])
+            self.publish(server, b"geral", text=fields["text"])
         for _copy in range(6 if "copies in a loop" in self.mistakes else 1):
-            self._publish(server, b"replica", op="replicate", source=server, room="geral", text=fields["text"])
+            self.publish(server, b"replica", op="replicate", source=server, room="geral", text=fields["text"])
         return {"status": "ok"}
 
-    def _publish(self, server, topic, **fields):
+    def publish(self, server, topic, **fields):
         raw = self._pack(server, **fields)
         self._publishers[server][0].send(topic, raw)
         for _name, (_near, far), topics in self._readers:

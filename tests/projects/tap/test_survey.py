@@ -311,7 +311,7 @@ def test_runs_of_a_server_are_one_program_unless_they_overlap(has_ended, count, 
 def test_snapshot_brings_the_repeated_texts_that_its_author_got_through_a_loose_socket(tmp_path):
     group = Group(requests_per_second=3, text="oi").work(6).kill("s3").work(6)
     group.mistakes.add("no catching up")
-    group.start("s3")._publish("s1", b"replica", op="replicate", source="s1", room="geral", texts=group.texts)
+    group.start("s3").publish("s1", b"replica", op="replicate", source="s1", room="geral", texts=group.texts)
     group.work(18)
     (tmp_path / "run.pcap").write_bytes(pcap(moved(group.wire.packets, HERE, HERE, ADDRESSES.values())))
     assert read_capture(tmp_path / "run.pcap").summary().findings == []

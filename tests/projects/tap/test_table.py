@@ -311,3 +311,13 @@ def test_list_that_comes_as_a_map_with_each_heartbeat_is_read_down_to_one_server
 
     group = MapInHeartbeats().work(4).kill("s3").kill("s2").work(4)
     assert values(summary_of(group), "listed") == {"s1": True, "s2": False, "s3": False}
+
+
+@pytest.mark.parametrize(("has_just_won", "codes"), [(True, []), (False, ["clock_fell"])])
+def test_only_a_new_coordinator_may_publish_a_message_with_its_predecessors_timestamp(has_just_won, codes):
+    group = Group().work(3).kill("s1")
+    if not has_just_won:
+        group.work(1)
+    own_clock = group.clocks["s2"]
+    group.publish("s2", b"geral", text=group.texts[-1], tick=own_clock - 30)
+    assert [finding.code for finding in summary_of(group.work(2)).findings] == codes

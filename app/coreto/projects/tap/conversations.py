@@ -151,7 +151,7 @@ class Direction:
         self.last_reply: Payload | None = None
         """The reply that the sender received last, if its socket is REQ."""
         self.last_stamped: Payload | None = None
-        """The latest message of the sender itself that had a Lamport timestamp."""
+        """The latest message of the sender itself that had a Lamport timestamp, if the next must not be lower."""
         self.is_lost: bool | None = None
         """Whether a part of the connection is unknown: bytes could not be read, or an open request was forgotten. While
         it is None, `is_whole` asks the stream."""

@@ -390,7 +390,13 @@ class Tap:
             message.sender.last_stamp = stamp
             if lag := lag_of(message, found_stamp, direction.last_stamped, read_before, self._lamport):
                 self._watchers.on_lower_stamp(lag.code, message, lag.earlier_stamp, stamp)
-            direction.last_stamped = payload
+            # After its announcement, a new coordinator may publish messages that its predecessor has stamped.
+            direction.last_stamped = None if self._is_announcement(message) else payload
+
+    def _is_announcement(self, message: WireMessage) -> bool:
+        if message.pattern != "publication" or not self.meaning.is_on_election_topic(message):
+            return False
+        return self.meaning.act(message) == "announcement"
 
     def _on_election_topic(self, message: WireMessage) -> None:
         self._departures.check(message.time)  # an election may take less time than there is between two checks
