@@ -321,3 +321,13 @@ def test_only_a_new_coordinator_may_publish_a_message_with_its_predecessors_time
     own_clock = group.clocks["s2"]
     group.publish("s2", b"geral", text=group.texts[-1], tick=own_clock - 30)
     assert [finding.code for finding in summary_of(group.work(2)).findings] == codes
+
+
+@pytest.mark.parametrize(("seconds_after_restart", "is_reported"), [(1, False), (20, True)])
+def test_claim_right_after_a_restart_may_be_undone_by_a_later_election(seconds_after_restart, is_reported):
+    group, events = Group().work(3).kill("s3").work(2), []
+    group.start("s3").work(seconds_after_restart).announce("s2")
+    group.wire.wait(5)
+    group.announce("s1")
+    summary_of(group.work(5), events.append)
+    assert any(isinstance(event, Found) and event.finding == "two_coordinators" for event in events) == is_reported

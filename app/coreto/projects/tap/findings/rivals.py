@@ -9,7 +9,8 @@ long without a sign that one follows the other.
 In the bully algorithm, a server of higher rank answers a claim at once with its own. So a prompt second claim,
 an *objection*, just reverses the pair; ranks are not compared. The pair is contested if the earlier server claims again
 after `OBJECTION_SECONDS`, or if the two keep objecting to each other. A crash or a restart in between is a reason for a
-new election, so a claim after that begins a new pair.
+new election, so a claim after that begins a new pair. So is one just before the later claim, which may then rest on an
+incomplete list of servers.
 """
 
 from __future__ import annotations
@@ -148,7 +149,7 @@ class CoordinatorWatcher:
             if other is sender or not other.connections or earlier.name == announcement.name:
                 continue
             pair = self._pairs.get((sender, other))
-            if pair is not None and self._was_disturbed(pair.later.time):
+            if pair is not None and self._was_disturbed(pair.later.time - ELECTION_SECONDS):
                 del self._pairs[sender, other]
                 pair = None
             # Without a pair in which the sender is the earlier claimant, it is the later one. With one, it claims
