@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.projects.tap.systems import ALFA, ANA, BIA, findings, idle
-from tests.support.captures import Wire, handshake, messages_of, tapped
+from tests.projects.tap.systems import ALFA, ANA, BETA, BIA, NAMES, findings, idle
+from tests.support.captures import BROKER, Wire, handshake, messages_of, tapped
 
 
 def test_retry_on_a_new_socket_is_reported_as_a_client_timeout():
@@ -56,3 +56,22 @@ def test_unanswered_request_is_blamed_on_clients_sharing_a_routing_id():
     far.send(b"", b"price")
     (found,) = findings(idle(wire, 6))
     assert found.cure.startswith("bia has the same routing id as ana.")
+
+
+@pytest.mark.parametrize(("has_ended", "is_reported"), [(False, False), (True, True)])
+def test_request_that_the_broker_passes_on_after_its_client_has_ended_stays_unanswered(has_ended, is_reported):
+    wire = Wire()
+    near, far = wire.connect(ANA, "REQ", BROKER, "ROUTER", 5555)
+    worker, backend = wire.connect(ALFA, "REP", BROKER, "DEALER", 5556)
+    for body, seconds in ((b"price", 0), (b"weight", 8)):
+        near.send(b"", body)
+        wire.wait(seconds)
+        wire.connect(BIA, "REQ", BETA, "REP")[0].send(b"", b"time passes")
+        if seconds and has_ended:
+            near.close()
+        backend.send(b"ana", b"", body)
+        worker.send(b"ana", b"", b"nine")
+        if not (seconds and has_ended):
+            far.send(b"", b"nine")
+    found = [one.text for one in tapped(wire, names=NAMES).summary().findings]
+    assert ("ana got no reply from broker to its “weight” request." in found) == is_reported

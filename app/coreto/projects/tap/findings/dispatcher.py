@@ -86,7 +86,7 @@ class Watchers:
         if message.dropped or message.is_doubtful:
             self.requesting.on_unaccepted(message, direction)
         if origin is not None and self.requesting.reported:
-            self.requesting.withdraw_finding(origin)
+            self.requesting.on_forwarded(origin)
         if message.payload.format not in receiver.formats and receiver.role not in _RELAYS:
             self.programs.on_unfamiliar_format(message)
         claims = self.coordinators.claims

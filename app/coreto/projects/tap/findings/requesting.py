@@ -117,6 +117,13 @@ class RequestWatcher:
         """Never report these requests: their replies may be missing only from the capture."""
         self._last_checked_number = max([self._last_checked_number, *(request.number for request, _ in open_requests)])
 
+    def on_forwarded(self, request: WireMessage) -> None:
+        """A request that is passed on is no longer stuck, unless that comes too late for its asker."""
+        key = self.reported.get(request.number)
+        if key is None or (key.code == "unanswered" and not request.author.is_running):
+            return
+        self.withdraw_finding(request)
+
     def withdraw_finding(self, request: WireMessage) -> None:
         if (key := self.reported.pop(request.number, None)) is not None:
             self._findings.withdraw(key, request.id)
