@@ -331,3 +331,11 @@ def test_claim_right_after_a_restart_may_be_undone_by_a_later_election(seconds_a
     group.announce("s1")
     summary_of(group.work(5), events.append)
     assert any(isinstance(event, Found) and event.finding == "two_coordinators" for event in events) == is_reported
+
+
+@pytest.mark.parametrize(("reply", "is_listed"), [({"servers": []}, False), ({"result": "pardon?"}, None)])
+def test_reply_without_names_is_a_list_only_if_it_has_an_empty_one(reply, is_listed):
+    group = Group()
+    group.mistakes.add("no heartbeats")
+    group.work(2).ask("s1", "reference", {"op": "list"}, reply)
+    assert values(summary_of(group), "listed")["s2"] is is_listed

@@ -127,7 +127,7 @@ class Facts(ClientFacts):
             reply = self.replies[request.number]
             if server_list := reader.read(reply.wire, self.purpose(request)):
                 listings.append(Listing(request, reply, *server_list))
-        # If no list has a known name, the servers may be on it under other names.
+        # An empty list alone does not show that a reply is about servers.
         return listings if any(listing.names for listing in listings) else []
 
     def first_list_without(self, outage: Outage) -> Message | None:

@@ -87,13 +87,14 @@ class ServerListReader:
         leaves = content_of(reply).leaves
         entries = [leaf for leaf in leaves if leaf.is_listed]
         names = self._meaning.servers_in(reply)
+        has_empty_list = any(leaf.value in ([], {}) for leaf in leaves)
+        if not (names or has_empty_list):
+            return None
         shape = self._meaning.shape(reply)
         if act == "servers" or len(names) > 1 or (names and entries):
             self._listing_shapes.add(shape)
-        elif shape not in self._listing_shapes:
+        if shape not in self._listing_shapes:
             return None
-        elif not names and not any(leaf.value in ([], {}) for leaf in leaves):
-            return None  # a reference may send its list only when that has changed
         return ServerList(names, any(leaf.value is False or says("down", str(leaf.value)) for leaf in entries))
 
 
