@@ -10,7 +10,7 @@ post may arrive by several routes.
 
 from __future__ import annotations
 
-from collections import Counter, deque
+from collections import OrderedDict, deque
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -38,6 +38,9 @@ SEARCHED_MAX = 8
 PROMPT_SECONDS = 1.0
 RECEIPT_SECONDS = 10.0
 """A publication belongs to a request with the same text that is at most this old."""
+
+_TEXT_TYPES = (str, bytes)
+_NUMBER_TYPES = (int, float)
 
 Reader = int | Host
 """A subscriber's connection, by its number, or a server that gets copies. Connections count separately, because one
@@ -83,7 +86,7 @@ class Posts:
         self._copies_each_post = False
         """Whether servers were seen to copy a post at once, in a message of their own."""
         self._meaning = meaning
-        self._by_id: dict[str, Post] = {}
+        self._by_id: OrderedDict[str, Post] = OrderedDict()
         self._by_text: dict[str, deque[Post]] = {}
 
     def follow(self, hop: WireMessage, act: str, connected_at: float) -> Reading | None:
@@ -122,18 +125,24 @@ class Posts:
         """Count a message that brings one post to a reader, and return that post. Of several recent posts with the same
         text, take the one that has reached this reader least often."""
         counts = self._posted_texts(_text_counts(hop))
-        if sum(counts.values()) != 1 or not all(counts):
+        if len(counts) != 1:
             return None
-        same_text = reversed(self._by_text[next(iter(counts))])
-        candidates = list(takewhile(lambda post: hop.time - post.time < RECEIPT_SECONDS, same_text))
+        ((text, count),) = counts.items()
+        if count != 1 or not text:
+            return None
         # The same text may be published on two topics, such as those of a direct message's sender and recipient.
-        if isinstance(reader, int):
-            channel = self._meaning.channel(hop)
-            candidates = [post for post in candidates if post.channel == channel]
-        post = min(candidates, key=lambda post: post.receipts.get(reader, 0), default=None)
-        if post is not None:
-            post.receipts[reader] = post.receipts.get(reader, 0) + 1
-        return post
+        channel = self._meaning.channel(hop) if isinstance(reader, int) else None
+        rarest = None
+        for post in reversed(self._by_text[text]):
+            if hop.time - post.time >= RECEIPT_SECONDS:
+                break
+            if channel is not None and post.channel != channel:
+                continue
+            if rarest is None or post.receipts.get(reader, 0) < rarest.receipts.get(reader, 0):
+                rarest = post
+        if rarest is not None:
+            rarest.receipts[reader] = rarest.receipts.get(reader, 0) + 1
+        return rarest
 
     def note_hidden_copies(self) -> None:
         """Note that any post so far may have been copied unseen."""
@@ -177,7 +186,7 @@ class Posts:
             post.has_common_text = same_text[-1].has_common_text = True
         same_text.append(post)
         if len(self._by_id) > POSTS_MAX:
-            oldest = self._by_id.pop(next(iter(self._by_id)))
+            _id, oldest = self._by_id.popitem(last=False)
             # If it is also the newest post with its text, no followed post has that text any more.
             if self._by_text[oldest.text][-1] is oldest:
                 del self._by_text[oldest.text]
@@ -193,13 +202,18 @@ class Posts:
             carried_posts = []
         else:
             carried_posts = list(self._posts_carried_by(hop, route))
-        new_post_ids = tuple(post.id for post in carried_posts if hop.receiver not in post.routes_by_server)
+        server = hop.receiver
+        new_post_ids = []
         for post in carried_posts:
+            if server in post.routes_by_server:
+                post.routes_by_server[server].add(route)
+                continue
+            post.routes_by_server[server] = {route}
+            new_post_ids.append(post.id)
             # A server that catches up after its start says nothing about the speed of replication.
-            if hop.receiver not in post.routes_by_server and 0 < hop.receiver.started < post.time:
+            if 0 < server.started < post.time:
                 self.slowest_copy_seconds = max(self.slowest_copy_seconds, hop.time - post.time)
-            post.routes_by_server.setdefault(hop.receiver, set()).add(route)
-        return new_post_ids
+        return tuple(new_post_ids)
 
     def _posts_carried_by(self, hop: WireMessage, route: str) -> Iterator[Post]:
         """Yield the posts that a copy or a publication brings.
@@ -251,23 +265,30 @@ def _text_counts(hop: WireMessage) -> dict[str, int]:
     """Return how often each text occurs under one key: `{"text": "oi", "last": "oi"}` is one post, and not two."""
     content = content_of(hop)
     if content.text_counts is None or hop.leading:  # a broker may add frames, so those hops differ
-        by_key = Counter(pair for part in hop.parts for pair in _texts(fields_of(part), "", 0))
-        content.text_counts = {text: count for (_key, text), count in reversed(by_key.most_common())}
+        by_key: dict[tuple[str, str], int] = {}
+        for part in hop.parts:
+            _count_texts(fields_of(part), "", 0, by_key)
+        counts = content.text_counts = {}
+        for (_key, text), count in by_key.items():
+            if count > counts.get(text, 0):
+                counts[text] = count
     return content.text_counts
 
 
-def _texts(value: object, key: str, depth: int) -> Iterator[tuple[str, str]]:
-    """Yield each text with its key. Servers often send their whole state as JSON inside one string."""
-    if isinstance(value, bytes):
-        yield key, BINARY
-    elif isinstance(value, str):
-        yield key, value[:TEXT_MAX]
-        if value.startswith(("{", "[")):
-            with suppress(UndecodableError):
-                value = FORMATS["json"].decode(value.encode("utf-8", "replace"))
-    if isinstance(value, dict) and depth < DEPTH_MAX:
+def _count_texts(value: object, key: str, depth: int, counts: dict[tuple[str, str], int]) -> None:
+    """Count each text with its key. Servers often send their whole state as JSON inside one string."""
+    if isinstance(value, _TEXT_TYPES):
+        pair = key, value[:TEXT_MAX] if isinstance(value, str) else BINARY
+        counts[pair] = counts.get(pair, 0) + 1
+    if isinstance(value, str) and value.startswith(("{", "[")):
+        with suppress(UndecodableError):
+            value = FORMATS["json"].decode(value.encode("utf-8", "replace"))
+    if depth >= DEPTH_MAX:
+        return
+    if isinstance(value, dict):
         for name, inner in value.items():
-            yield from _texts(inner, str(name), depth + 1)
-    elif isinstance(value, list) and depth < DEPTH_MAX:
+            if type(inner) not in _NUMBER_TYPES:
+                _count_texts(inner, str(name), depth + 1, counts)
+    elif isinstance(value, list):
         for inner in value:
-            yield from _texts(inner, key, depth + 1)
+            _count_texts(inner, key, depth + 1, counts)

@@ -11,7 +11,8 @@ import re
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import cached_property, lru_cache
-from typing import NamedTuple
+
+import msgspec
 
 from coreto.projects.tap.formats.base import MapEntries
 from coreto.projects.tap.formats.payloads import FORMATS, TIME_MIN, Payload
@@ -30,16 +31,19 @@ SPLIT_LETTERS_MAX = 2_000
 """A longer text is not searched for the names in it."""
 
 _TIME_TEXT = re.compile(r"\d{1,2}:\d\d|\d{4}-\d\d-\d\d|\d\d/\d\d/\d\d")
+_TWO_DIGITS = re.compile(r"\d\d")
 _UNIX_TEXT = re.compile(r"\d{10,19}(\.\d+)?")
 _IDENTIFIER = re.compile(r"[0-9a-f]{8}-?[0-9a-f]{4}[0-9a-f-]{4,24}", re.IGNORECASE)
 _SEPARATOR = re.compile(r"""[\s,;:|=()\[\]{}"']+""")
 _PLAIN_TYPES = frozenset({str, int, float, bool})
+_MAP_TYPES = (dict, MapEntries)
+_CONTAINER_TYPES = (dict, list, tuple)
 
 Path = tuple[str, ...]
 
 
-class Leaf(NamedTuple):
-    """A single value in a message, or an empty list or map."""
+class Leaf(msgspec.Struct, frozen=True, gc=False):
+    """A single value in a message, or an empty list or map. A `Struct` is much cheaper to make than a named tuple."""
 
     path: Path
     """The keys that lead to it. In a frame before the last, the first key is `#` and the place of the frame."""
@@ -71,13 +75,16 @@ class Content:
         set_paths = []
         # One loop for all, because every captured message passes through here.
         for leaf in leaves:
-            path, value, is_listed = leaf
-            if type(value) is str and value:
-                self.texts.append(value)
-            if is_counter(value):
+            path, value, is_listed = leaf.path, leaf.value, leaf.is_listed
+            if type(value) is str:
+                if value:
+                    self.texts.append(value)
+                if _is_time_in_text(value, wire.time):
+                    self.times.append(leaf)
+            elif is_counter(value):
                 if not is_listed:
                     self.counters.append(leaf)
-            elif _is_time(value, wire.time):
+            elif _is_time_in_number(value, wire.time):
                 self.times.append(leaf)
             if not is_listed:
                 self.fields[path] = value
@@ -205,7 +212,10 @@ def fields_of(part: Payload) -> object:
 
 def scale_of(number: float, now: float) -> float | None:
     """Return the units per second of a number that is a time near `now`, or None if it is not."""
-    return next((scale for scale in TIME_SCALES if abs(number / scale - now) < TIME_SLACK_SECONDS), None)
+    for scale in TIME_SCALES:
+        if abs(number / scale - now) < TIME_SLACK_SECONDS:
+            return scale
+    return None
 
 
 def seconds_of(value: object, now: float) -> float | None:
@@ -244,12 +254,14 @@ def _is_set(leaf: Leaf) -> bool:
     return leaf.value is not None and (leaf.value != "" or leaf.key.isdigit())
 
 
-def _is_time(value: object, now: float) -> bool:
-    if type(value) is str:
-        # The shortest time is one like `9:30`.
-        if len(value) > TIME_LETTERS_MAX or len(value) < 4:
-            return False
-        return scale_of(float(value), now) is not None if _UNIX_TEXT.fullmatch(value) else _is_time_text(value)
+def _is_time_in_text(text: str, now: float) -> bool:
+    # The shortest time is one like `9:30`.
+    if not 4 <= len(text) <= TIME_LETTERS_MAX or not _TWO_DIGITS.search(text):
+        return False
+    return scale_of(float(text), now) is not None if _UNIX_TEXT.fullmatch(text) else _is_time_text(text)
+
+
+def _is_time_in_number(value: object, now: float) -> bool:
     is_large = (type(value) is int or type(value) is float) and TIME_MIN <= value < 1e20
     return is_large and scale_of(value, now) is not None  # type: ignore[arg-type]
 
@@ -267,9 +279,9 @@ def _collect_leaves(value: object, path: Path, is_listed: bool, leaves: list[Lea
     whole frame (`is_top`)."""
     if len(leaves) >= LEAVES_MAX:
         return
-    if not isinstance(value, dict | list | tuple) or not value or len(path) >= DEPTH_MAX:
+    if not isinstance(value, _CONTAINER_TYPES) or not value or len(path) >= DEPTH_MAX:
         leaves.append(Leaf(path, value, is_listed))
-    elif isinstance(value, dict | MapEntries):
+    elif isinstance(value, _MAP_TYPES):
         for key, inner in value.items():
             name = key.decode("utf-8", "replace") if type(key) is bytes else str(key)
             if type(inner) in _PLAIN_TYPES and len(leaves) < LEAVES_MAX:

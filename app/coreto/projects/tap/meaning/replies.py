@@ -28,12 +28,14 @@ def status_of(fields: Iterable[tuple[str, object]]) -> Status | None:
     """Return the status among the keys and values of a reply. A word that is known counts first, and a field for the
     status counts before one for an error, which many programs send in every reply."""
     fields = [(key, value) for key, value in fields if _may_hold_status(key)]
-    statuses = []
+    unknown_status = None
     for read_status in (_from_status_field, _from_error_field, _from_kind_field):
         for key, value in fields:
-            if status := read_status(key, value):
-                statuses.append(status)
-    return min(statuses, key=lambda status: status.is_success is None, default=None)
+            status = read_status(key, value)
+            if status and status.is_success is not None:
+                return status
+            unknown_status = unknown_status or status
+    return unknown_status
 
 
 @lru_cache(maxsize=4096)
