@@ -339,3 +339,22 @@ def test_reply_without_names_is_a_list_only_if_it_has_an_empty_one(reply, is_lis
     group.mistakes.add("no heartbeats")
     group.work(2).ask("s1", "reference", {"op": "list"}, reply)
     assert values(summary_of(group), "listed")["s2"] is is_listed
+
+
+@pytest.mark.parametrize("text", ["", "oi"], ids=["unique texts", "one text"])
+def test_server_that_sends_messages_in_a_snapshot_does_not_lack_them(text):
+    group = Group(requests_per_second=3, text=text).work(3).kill("s3").work(4)
+    group.mistakes.add("no catching up")
+    group.start("s3").work(18)
+    assert values(summary_of(group), "lacks")["s3"] > 0
+    group.ask("s1", "s3", {"op": "snapshot"}, {"texts": group.texts})
+    summary = summary_of(group.work(3))
+    assert (values(summary, "lacks")["s3"], summary.findings) == (0, [])
+
+
+def test_brief_run_of_repeated_deliveries_is_no_finding():
+    group, events = Group().work(3), []
+    group.mistakes.add("publishes twice")
+    group.work(3).mistakes.clear()
+    summary_of(group.work(3), events.append)
+    assert [event for event in events if isinstance(event, Found)] == []

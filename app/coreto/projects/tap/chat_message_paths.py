@@ -229,6 +229,8 @@ class Posts:
         is_snapshot = sum(posted_texts.values()) > 1
         for text, count in posted_texts.items():
             same_text = list(self._by_text[text]) if text else []
+            if is_snapshot and hop.author.role == "server":
+                _note_held(hop.author, same_text, count)
             # Count the arrival even on a known route: two servers' sockets may have been taken for those of one.
             for post in same_text[-1:]:
                 post.arrival_count += 1
@@ -259,6 +261,15 @@ class Posts:
             if post.text and any(text.endswith(f" {post.text}") for text in counts):
                 return {post.text: 1}
         return {}
+
+
+def _note_held(server: Host, same_text: list[Post], count: int) -> None:
+    """Note that a server has `count` of these posts, because it sends them. It may have read them from a shared folder,
+    or got them on an unknown socket."""
+    unseen = [post for post in same_text if server not in post.routes_by_server]
+    seen_count = len(same_text) - len(unseen)
+    for post in islice(reversed(unseen), max(count - seen_count, 0)):
+        post.routes_by_server[server] = set()
 
 
 def _text_counts(hop: WireMessage) -> dict[str, int]:

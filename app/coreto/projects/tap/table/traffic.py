@@ -152,6 +152,7 @@ class ReceiptsRow(TableRow):
     def compare(self, servers: Sequence[Host], now: float) -> Comparison:
         comparison = Comparison(is_seen=bool(self._deliveries))
         latest_readers = {host: reader for reader, (host, _posts) in self._deliveries.items()}
+        cases: dict[Host, tuple[float, Case]] = {}
         for host, reader in latest_readers.items():
             _host, posts = self._deliveries[reader]
             receipts = median_low(post.receipts[reader] for post, _time, _message in posts)
@@ -162,5 +163,11 @@ class ReceiptsRow(TableRow):
                 continue
             comparison.differing.add(host)
             if len(posts) >= REPEATS_MIN:
-                comparison.cases.append(Case(Key(self.code, (host,)), time, message, {"receipts": str(receipts)}))
+                _post, latest_time, _message = posts[-1]
+                cases[host] = latest_time, Case(Key(self.code, (host,)), time, message, {"receipts": str(receipts)})
+        # After an outage, delayed messages look like repetitions of newer ones with the same text.
+        onsets = self._onsets.update(comparison.differing, servers, now)
+        for host, (latest_time, case) in cases.items():
+            if latest_time - onsets[host].time >= SETTLE_SECONDS:
+                comparison.cases.append(case)
         return comparison
