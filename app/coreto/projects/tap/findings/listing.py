@@ -181,6 +181,11 @@ class Findings:
         """Return the hosts that the findings with these codes name first (0) or last (-1)."""
         return {key.hosts[index] for key in self._findings if key.code in codes}
 
+    def began_since(self, time: float, peer: Host, *codes: str) -> bool:
+        """Whether a finding with one of these codes names `peer` last, and has no case before `time`."""
+        findings = (self._findings[key] for key in self.keys_of(*codes) if key.hosts[-1] is peer)
+        return any(next(iter(finding.cases.values())).time >= time for finding in findings)
+
     def replace_all(self, codes: tuple[str, ...], cases: Iterable[Case]) -> None:
         """Make `cases` the only findings with these codes, and withdraw the others. Of several cases with one key, the
         last counts."""

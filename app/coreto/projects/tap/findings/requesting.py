@@ -180,8 +180,13 @@ class RequestWatcher:
             return
         if code := self._code_of(request, direction, now):
             fields = {"kind": request.kind or request.id}
-            if direction.reverse.stream.closes and direction.stream.ended - request.time < REPLY_SECONDS:
+            peer = request.receiver
+            is_cut_short = direction.stream.is_ended and direction.stream.ended - request.time < REPLY_SECONDS
+            if is_cut_short and direction.reverse.stream.closes:
                 fields["cause"] = "closed"
+            elif is_cut_short and request.origin is not None:  # the broker left before the server could reply
+                fields["cause"] = "closed"
+                peer = request.sender
             elif _has_lost_its_servers(request.receiver, request.time):
                 fields |= {"cause": "servers_gone", "broker": request.receiver.name}
             else:
@@ -189,7 +194,7 @@ class RequestWatcher:
                 if request.receiver_socket == "ROUTER":
                     fields["router"] = request.receiver.name
                 fields |= _competitor_fields(direction.reverse.model)
-            key = Key(code, (request.author, request.receiver), request.kind)
+            key = Key(code, (request.author, peer), request.kind)
             self._findings.add(key, request.time, request.id, (), **fields)
             if len(self.reported) < REPORTED_MAX:
                 self.reported[request.number] = key
