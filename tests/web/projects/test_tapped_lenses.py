@@ -92,6 +92,22 @@ def test_table_follows_the_timeline_and_a_cell_leads_to_its_message(browser, tmp
         expect(page.locator("h1")).not_to_contain_text("disagree")
 
 
+def test_table_and_its_message_fit_a_laptop_in_portuguese(browser, tmp_path):
+    group = Group(requests_per_second=6)
+    group.mistakes.add("no heartbeats")
+    group.work(3).publish("s1", b"servers", op="elected", coordinator="s1", data={"coordinator": "s1"})
+    laptop = {"viewport": {"width": 1366, "height": 768}, "locale": "pt-BR"}
+    with tab(browser, exported(journal_of(group), tmp_path), **laptop) as page:
+        page.locator("[data-tab=agreement]").click()
+        press(page, "End")
+        page.locator("[data-row=follows] button").first.click()
+        expect(page.locator(".tap-message")).to_contain_text("timestamp de Lamport")
+        verdict = page.locator("[data-row=listed]").get_by_text("nunca visto")
+        boxes = page.locator(".tap-table, .tap-message")
+        overflows = boxes.evaluate_all("boxes => boxes.map(box => box.scrollWidth - box.clientWidth)")
+        assert (overflows, verdict.bounding_box()["width"] > 1) == ([0, 0], True)
+
+
 def test_renamed_program_keeps_one_box_and_loose_sockets_are_not_counted(browser, tmp_path):
     events = [
         CaptureChanged(role="cluster", lane="cluster", state="waiting", time=1.0),

@@ -63,7 +63,7 @@ export function TappedTable() {
       )}</tr></thead>
       <tbody>${rows.map(
         (row) => html`<tr data-row=${row.name}>
-          <th scope="row">${labelOf(row)}<span class=${row.verdict}>${texts.verdicts[row.verdict]}</span></th>
+          <th scope="row"><b>${labelOf(row)}</b> <span data-verdict=${row.verdict}>${texts.verdicts[row.verdict]}</span></th>
           ${programs.map((program) => cellOf(row, program))}</tr>`,
       )}</tbody>
     </table></div>

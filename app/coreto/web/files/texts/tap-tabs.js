@@ -92,7 +92,7 @@ const pt = {
     agree: (count, all) =>
       count === all
         ? `Os programas concordam nas ${all} linhas.`
-        : `Os programas concordam em ${count} de ${all} linhas; as outras não foram vistas.`,
+        : `Os programas concordam em ${count} de ${all} linhas; o resto não foi visto.`,
     verdicts: { agree: "concordam", differ: "diferem", disagree: "discordam", unseen: "nunca visto" },
     down: "fora do ar",
     limit: "≈ Deduzido do tráfego. Clique em um valor para ver a mensagem que o mostra.",
