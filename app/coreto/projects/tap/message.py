@@ -8,6 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+import msgspec
+
 from coreto.projects.tap.formats.payloads import Payload
 from coreto.projects.tap.rhythm import Rhythm
 
@@ -156,8 +158,7 @@ class Host:
         return tuple(text if text in certain_labels else f"≈{text}" for text in sorted(set(labels.values())))
 
 
-@dataclass(eq=False, slots=True)
-class WireMessage:
+class WireMessage(msgspec.Struct, eq=False):
     """A message as seen on one connection (a *hop*). A request that passes through a broker has two hops."""
 
     number: int

@@ -100,6 +100,13 @@ class Content:
         self.reading: tuple[int, object] | None = None
         """A cache for `Meaning`: the number of its inference, and what it then concluded about this message."""
 
+    def counter_at(self, key: str) -> Leaf | None:
+        """Return the outermost counter with this key, or with these keys joined by dots."""
+        for leaf in self.counters:
+            if leaf.key == key or ".".join(leaf.path) == key:
+                return leaf
+        return None
+
     @cached_property
     def names(self) -> list[Leaf]:
         """The texts outside lists that are neither a time nor a random identifier."""

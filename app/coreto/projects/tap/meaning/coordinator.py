@@ -138,11 +138,12 @@ class ServerProtocol:
 
     def has_data(self, content: Content, kind: str = "") -> bool:
         """Whether a message has a name or a text of the clients, other than as its own kind."""
-        return any(
-            (text in self._client_data and text != kind)
-            or (len(text) > WORD_MAX and any(client_text in text for client_text in self._searched_texts))
-            for text in content.texts
-        )
+        for text in content.texts:
+            if text in self._client_data and text != kind:
+                return True
+            if len(text) > WORD_MAX and any(client_text in text for client_text in self._searched_texts):
+                return True
+        return False
 
     def coordinator_field(self, content: Content) -> Leaf | None:
         """Return the field whose key says that it names the coordinator; one with a server's name, if there is any."""

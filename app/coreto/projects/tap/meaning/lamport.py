@@ -16,6 +16,8 @@ from collections import Counter, defaultdict
 from itertools import pairwise
 from typing import NamedTuple
 
+import msgspec
+
 from coreto.projects.tap.corrections import key_of
 from coreto.projects.tap.formats.payloads import WORD_MAX, Payload, is_numbered, path_to
 from coreto.projects.tap.meaning.words import names_logical_clock, says
@@ -38,7 +40,7 @@ KeysByRoute = dict[str, tuple[str, ...]]
 """The keys to try for each route. A name holds on all routes, and is listed under the empty string."""
 
 
-class Stamp(NamedTuple):
+class Stamp(msgspec.Struct, frozen=True, gc=False):
     """A Lamport timestamp, and the key of its field."""
 
     key: str

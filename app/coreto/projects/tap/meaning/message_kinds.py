@@ -185,11 +185,15 @@ def kind_of(wire: WireMessage, path: Path | None) -> str:
 def shape_of(lane: Lane, kind: str, content: Content) -> Shape:
     """Return the shape of a message. Its structure counts too if it has no telling kind, or is on the topic of
     elections, where calls and announcements often have the same kind."""
-    if kind and lane != "topic" and not says("direction", kind):
-        return Shape(lane, f"{lane}/{kind}")
-    return Shape(lane, f"{lane}/{kind}#{_digest(content.structure)}")
+    return _shape_of(lane, kind, content.structure)
 
 
 @lru_cache(maxsize=1024)
+def _shape_of(lane: Lane, kind: str, structure: frozenset[Path]) -> Shape:
+    if kind and lane != "topic" and not says("direction", kind):
+        return Shape(lane, f"{lane}/{kind}")
+    return Shape(lane, f"{lane}/{kind}#{_digest(structure)}")
+
+
 def _digest(structure: frozenset[Path]) -> str:
     return f"{zlib.crc32(ascii(sorted(structure)).encode()):08x}"[:5]

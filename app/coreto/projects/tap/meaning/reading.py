@@ -19,7 +19,8 @@ from collections.abc import Hashable
 from copy import copy
 from dataclasses import replace
 from statistics import median_low
-from typing import NamedTuple
+
+import msgspec
 
 from coreto.projects.tap.corrections import Act, Corrections, key_of
 from coreto.projects.tap.delivery import has_whole_name, name_in_topic
@@ -69,7 +70,7 @@ RANK_MAX = 1000
 _UNKNOWN = Form()
 
 
-class _Classification(NamedTuple):
+class _Classification(msgspec.Struct, frozen=True):
     kind: str
     shape: Shape
     form: Form
@@ -516,14 +517,12 @@ class Meaning:
         """
         content = content_of(wire)
         stamp = self._lamport.read(wire.payload)
-        stamp_leaves = [leaf for leaf in content.counters if stamp and stamp.key in (leaf.key, ".".join(leaf.path))]
-        if self._lamport.reason == "corrected" or (stamp_leaves and not stamp_leaves[0].key.isdigit()):
-            return stamp_leaves[0] if stamp_leaves else None
+        stamp_leaf = content.counter_at(stamp.key) if stamp else None
+        if self._lamport.reason == "corrected" or (stamp_leaf and not stamp_leaf.key.isdigit()):
+            return stamp_leaf
         if named_leaves := [leaf for leaf in content.counters if names_logical_clock(leaf.key)]:
             return named_leaves[0]
-        return self._counters.clock(
-            wire, next(iter(stamp_leaves), None), self._kind_paths.get(self._classify(wire).shape.lane)
-        )
+        return self._counters.clock(wire, stamp_leaf, self._kind_paths.get(self._classify(wire).shape.lane))
 
 
 def _text_at(wire: WireMessage, path: Path | None) -> str:
