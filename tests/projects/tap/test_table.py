@@ -358,3 +358,17 @@ def test_brief_run_of_repeated_deliveries_is_no_finding():
     group.work(3).mistakes.clear()
     summary_of(group.work(3), events.append)
     assert [event for event in events if isinstance(event, Found)] == []
+
+
+def test_count_of_missing_messages_falls_even_after_a_slow_copy_has_lengthened_the_time_to_settle():
+    group = Group(requests_per_second=3).work(3)
+    for name in ("s2", "s3"):
+        group.unsubscribe(name, b"replica")
+    group.work(20)
+    for name in ("s2", "s3"):
+        group.subscribe(name, b"replica")
+    group.ask("s1", "s2", {"op": "push", "texts": group.texts}, {"status": "ok"})
+    group.ask("s1", "s3", {"op": "push", "texts": group.texts[:9] + group.texts[10:]}, {"status": "ok"})
+    summary = summary_of(group.work(3))
+    assert values(summary, "lacks")["s3"] == 1
+    assert [(finding.names, finding.count) for finding in summary.findings] == [(("s3",), 1)]

@@ -50,6 +50,8 @@ class LacksRow(TableRow):
         self._missing: dict[Host, list[Post]] = {}
         self._examined_until: dict[Host, int] = {}
         """For each server, the `serial` of the latest post that was examined."""
+        self._reported_until: dict[Host, int] = {}
+        """For each server, the `serial` of the latest post that a finding has counted."""
         self._doubtful_counts: Counter[Host] = Counter()
         """How many posts each server may or may not have got."""
         self._short_of_copies: dict[Post, None] = {}
@@ -75,8 +77,7 @@ class LacksRow(TableRow):
             elif self._doubtful_counts[host] <= DOUBTFUL_SHARE * self._posts.accepted_count:
                 latest = next((post for post in reversed(self._posts.accepted) if host in post.routes_by_server), None)
                 self.cells[host] = Cell(0, now, latest.id if latest else "", total)
-            overdue = [post for post in missing if now - max(post.accepted_at, host.started) >= settle_seconds]
-            if overdue:
+            if overdue := self._overdue(host, missing, now - settle_seconds):
                 comparison.cases.append(_case(Key(self.code, (host,)), overdue))
         comparison.is_seen = bool(servers) and all(host in self.cells for host in servers)
         followed_posts = filter(self._posts.is_followed, self._short_of_copies)
@@ -84,6 +85,17 @@ class LacksRow(TableRow):
         if overdue := [post for post in self._short_of_copies if now - post.accepted_at >= settle_seconds]:
             comparison.cases.append(_case(Key(self.code, (), "shared_address"), overdue))
         return comparison
+
+    def _overdue(self, host: Host, missing: list[Post], deadline: float) -> list[Post]:
+        """Return the posts that have been missing since before `deadline`, or were reported already. The time to settle
+        may grow, and a finding's count must still follow the posts that arrive."""
+        reported_until = self._reported_until.get(host, 0)
+        overdue = [
+            post for post in missing if post.serial <= reported_until or max(post.accepted_at, host.started) <= deadline
+        ]
+        if overdue:
+            self._reported_until[host] = max(reported_until, overdue[-1].serial)
+        return overdue
 
     def _update_missing(self, host: Host, servers: Sequence[Host], now: float) -> list[Post]:
         """Return the posts that a server certainly lacks, and that a running server could give it."""
