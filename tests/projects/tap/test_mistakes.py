@@ -416,3 +416,15 @@ def test_client_is_silent_only_if_it_cannot_be_waiting_for_a_person(pauses, name
     names = {address: name if old_name == "bia" else old_name for address, old_name in NAMES.items()}
     found = tapped(client_with_pauses(pauses), names=names).summary().findings
     assert [one.names for one in found if one.code == "silent"] == [(name,)] * is_silent
+
+
+@pytest.mark.parametrize(("is_killed", "is_reported"), [(True, False), (False, True)])
+def test_handshake_that_a_dying_program_breaks_off_is_not_a_socket_mismatch(is_killed, is_reported):
+    system = System().chat(3)
+    near, far = system.wire.tcp(BETA, ALFA, 7000)
+    near.write(greeting())
+    far.write(handshake("REP"))
+    near.close()
+    if is_killed:
+        system.kill("beta")
+    assert ("wrong_socket" in codes(system.chat(20).wire)) == is_reported

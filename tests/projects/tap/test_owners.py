@@ -20,7 +20,7 @@ from coreto.projects.tap.survey.sharing import SharedAddresses
 from coreto.projects.tap.wire.network import Flow
 from tests.projects.tap.group import ADDRESSES, SERVERS, Group
 from tests.projects.tap.systems import HERE, moved
-from tests.support.captures import BEGAN, System, pcap, tapped
+from tests.support.captures import BEGAN, System, greeting, handshake, pcap, tapped
 from tests.support.waiting import wait_until
 
 HEADER_BYTES = 24
@@ -337,3 +337,18 @@ def test_socket_that_registers_is_no_client_before_the_broker_is_known(watch):
     computer.local_addresses.add(HERE)
     hosts = watch(group, computer).follow(group, 0).live.tap._hosts.all
     assert {host.role for host in hosts if host.is_socket} == {"unknown"}
+
+
+def test_process_that_is_killed_in_mid_handshake_has_no_wrong_socket():
+    group = Group()
+    computer = Computer(group)
+    watching = Watching(group.wire, computer)
+    watching.follow(group, 3)
+    near, far = group.wire.tcp(SERVERS["s3"], SERVERS["s2"], 6002)
+    near.write(greeting())
+    far.write(handshake("REP"))
+    near.close()
+    group.kill("s3")
+    computer.kill("s3")
+    watching.follow(group, 4)
+    assert "wrong_socket" not in {event.finding for event in watching.events if isinstance(event, Found)}

@@ -162,6 +162,7 @@ class ConnectionWatcher:
 
     def check(self, now: float, unanswered_streams: Iterable[Stream]) -> None:
         """Bring the findings up to date. `unanswered_streams` are the connections whose first packet has no answer."""
+        self._forget_interrupted_handshakes()
         cases = [*self._wrong_socket_cases(), *self._refused_cases()]
         for (host, port), time in self._not_zeromq.items():
             key = Key("not_zeromq", (host, self._listener_at(port, time)), str(port.number))
@@ -169,6 +170,17 @@ class ConnectionWatcher:
         if self.connection_count and not self._findings.is_live:
             cases += self._unreachable_cases(now, unanswered_streams)
         self._findings.replace_all(("wrong_socket", "refused", "not_zeromq", "unreachable"), cases)
+
+    def _forget_interrupted_handshakes(self) -> None:
+        """A program that dies in mid-handshake closes the connection before naming its type, as if it rejected the
+        other's. It differs in that its lasting connections close at the same moment."""
+        departed_hosts = [host for host in self._hosts.all if host.has_hung_up and not host.connections]
+        for key, (time, socket) in list(self._mismatched.items()):
+            address = self._sources[key]
+            is_shared = self._hosts.is_shared(address)
+            end_times = (host.ended for host in departed_hosts if is_shared or host.address == address)
+            if not socket and any(0 <= end_time - time < HANDSHAKE_SECONDS for end_time in end_times):
+                del self._mismatched[key], self._sources[key]
 
     def _unreachable_cases(self, now: float, unanswered_streams: Iterable[Stream]) -> list[Case]:
         """Return a case for each host whose attempts to connect to a port of the project have long had no answer."""
