@@ -1,14 +1,16 @@
 """The table of programs: each row agrees in a correct system, and a lasting difference becomes a finding."""
 
+import msgpack
 import pytest
 
 from coreto.commands.tap_table import table_parts
 from coreto.journal.events import Found, Sent, TableChanged
 from coreto.journal.table_sentences import describe_verdicts
 from coreto.output.render import render
+from coreto.projects.tap.corrections import Corrections
 from coreto.texts import speaking
 from tests.projects.tap.group import Group
-from tests.support.captures import tapped
+from tests.support.captures import Wire, tapped
 
 
 def summary_of(group, sink=None):
@@ -372,3 +374,16 @@ def test_count_of_missing_messages_falls_even_after_a_slow_copy_has_lengthened_t
     summary = summary_of(group.work(3))
     assert values(summary, "lacks")["s3"] == 1
     assert [(finding.names, finding.count) for finding in summary.findings] == [(("s3",), 1)]
+
+
+def test_reference_may_repeat_a_timestamp_before_its_role_is_known():
+    wire = Wire()
+    near, far = wire.connect("10.0.0.11", "REQ", "10.0.0.5", "REP", 5559)
+    for clock, op in enumerate(["hello", "rank", "list", "heartbeat", "heartbeat"], 1):
+        if op == "list":
+            wire.connect("10.0.0.11", "REP", "10.0.0.2", "DEALER", 5556)
+        near.send(b"", msgpack.packb({"op": op, "name": "s1", "clock": 2 * clock}))
+        far.send(b"", msgpack.packb({"rank": 1, "clock": 2 * clock}))
+    summary = tapped(wire, corrections=Corrections(lamport="clock")).summary()
+    assert "reference" in [host.role for host in summary.hosts]
+    assert summary.findings == []

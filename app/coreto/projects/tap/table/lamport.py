@@ -11,6 +11,9 @@ from coreto.projects.tap.message import Host, WireMessage
 from coreto.projects.tap.table.row import Comparison
 from coreto.projects.tap.table.traffic import CountingRow
 
+UNSURE_MESSAGES = 3
+"""During its first replies, a reference looks like a server."""
+
 
 class Lag(NamedTuple):
     """The code of a finding, and the earlier timestamp that a message should have passed."""
@@ -28,9 +31,13 @@ def lag_of(
     if not read_before or read_before.stamp < stamp.value:
         return None
     # The reference need not keep a clock, so it may repeat the request's.
-    if read_before.stamp == stamp.value and message.sender.role not in ("server", "client"):
+    if read_before.stamp == stamp.value and _may_be_reference(message.sender):
         return None
     return Lag("clock_ignored", read_before.stamp) if field.is_above(read_before, message.payload, stamp) else None
+
+
+def _may_be_reference(host: Host) -> bool:
+    return host.role not in ("server", "client") or host.sent <= UNSURE_MESSAGES
 
 
 class LamportRow(CountingRow):
