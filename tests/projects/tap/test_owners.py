@@ -339,11 +339,10 @@ def test_socket_that_registers_is_no_client_before_the_broker_is_known(watch):
     assert {host.role for host in hosts if host.is_socket} == {"unknown"}
 
 
-def test_process_that_is_killed_in_mid_handshake_has_no_wrong_socket():
+def test_process_that_is_killed_in_mid_handshake_has_no_wrong_socket(watch):
     group = Group()
     computer = Computer(group)
-    watching = Watching(group.wire, computer)
-    watching.follow(group, 3)
+    watching = watch(group, computer).follow(group, 3)
     near, far = group.wire.tcp(SERVERS["s3"], SERVERS["s2"], 6002)
     near.write(greeting())
     far.write(handshake("REP"))
@@ -351,4 +350,4 @@ def test_process_that_is_killed_in_mid_handshake_has_no_wrong_socket():
     group.kill("s3")
     computer.kill("s3")
     watching.follow(group, 4)
-    assert "wrong_socket" not in {event.finding for event in watching.events if isinstance(event, Found)}
+    assert "wrong_socket" not in {event.finding for event in watching.of(Found)}
