@@ -140,3 +140,17 @@ def test_opened_name_keeps_the_chats_that_it_has_afterwards(classroom):
     classroom.send("message", src="zoe", dst="ana", message="nota")
     classroom.send("place", user="zoe", place="@ana", joined=True)
     assert (classroom.mail("zoe", peer="ana"), classroom.chats(user="zoe")) == ([PRIVATE], ["@ana"])
+
+
+@pytest.mark.parametrize("decision", [{"action": "free", "user": "zoe"}, {"action": "free_all"}])
+def test_freed_name_keeps_the_chats_that_it_has_after_its_next_login(classroom, decision):
+    classroom.protect("ana", OTHER_CODE)
+    classroom.send("message", src="zoe", dst="ana", message="antiga", name_code=OWN_CODE)
+    classroom.decide(**decision)
+    classroom.protect("ana", OTHER_CODE)
+    classroom.send("login", user="zoe")
+    assert (classroom.mail("zoe", peer="ana"), classroom.chats(user="zoe")) == ([], [])
+    classroom.send("message", src="zoe", dst="ana", message="nova")
+    classroom.send("place", user="zoe", place="@ana", joined=True)
+    classroom.send("login", user="zoe")
+    assert (classroom.mail("zoe", peer="ana"), classroom.chats(user="zoe")) == ([PRIVATE], ["@ana"])

@@ -237,6 +237,7 @@ class Chat:
         self.tables.put("topics", ("user", user), topic._replace(time=entry.time))
         if isinstance(command, LoginCommand):
             unused_names.on_login(self.tables, command, is_new=is_new, is_protected=self.owners.is_protected(user))
+            self.owners.on_login(index, user)
         # In version 1, the outcome of a login has no count of messages.
         return succeeded(index, 0 if isinstance(command, OldCommand) else topic.last_seq)
 

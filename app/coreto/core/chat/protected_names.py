@@ -104,7 +104,7 @@ class Owners:
         return self.is_admitted(user) or self._owner_when_freed(user) is not None
 
     def precedes_present_user(self, user: str, index: int) -> bool:
-        """Whether a log index may belong to an earlier owner of a name. Nothing records when the teacher freed one."""
+        """Whether a log index may belong to an earlier owner of a name."""
         if not self.has_changed_hands(user):
             return False
         if user in self._owners:
@@ -208,6 +208,13 @@ class Owners:
     def unprotect(self, index: int, user: str) -> None:
         if user in self._owners:
             self._free(user)
+            self._tables.put("opened_names", (user,), (index,))
+
+    def on_login(self, index: int, user: str) -> None:
+        """The next user of a name that the teacher has freed begins with the first login after that."""
+        if user in self._owners or self._owner_when_freed(user) is None:
+            return
+        if self._tables.get("opened_names", (user,)) is None:
             self._tables.put("opened_names", (user,), (index,))
 
     def forget(self, user: str) -> None:

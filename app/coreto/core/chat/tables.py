@@ -63,7 +63,8 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 - `machines`: the computer from which each user wrote last.
 - `owners`: see `protected_names.Owner`. `former_owners`: the last owner of each name that was freed.
   `earlier_owners`: those who can take a name back from an admitted device.
-- `unused_names`: see the module `unused_names`. `opened_names`: when the owner of an unprotected name opened it.
+- `unused_names`: see the module `unused_names`.
+- `opened_names`: when the owner of an unprotected name opened it or, if the teacher freed it, when it next logged in.
 - `name_requests`: see `name_requests.NameRequest`.
 - `checksums`: a row for each of the `CHECKED` tables that was ever written.
 """
