@@ -450,7 +450,8 @@ def in_use_elsewhere_message(machine: str, folder: Path) -> str:
     return _(
         "Coreto on the machine {machine} is using the folder {folder}, which both machines share. To chat in its "
         "cluster, type /invite terminal there, and run the command that it shows. To run something else here, choose "
-        "another folder with --data.",
+        "another folder with {data}.",
+        data=setting_name("data"),
         machine=machine,
         folder=folder,
     )
