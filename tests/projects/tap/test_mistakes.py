@@ -421,6 +421,7 @@ def test_client_is_silent_only_if_it_cannot_be_waiting_for_a_person(pauses, name
 @pytest.mark.parametrize(("is_killed", "is_reported"), [(True, False), (False, True)])
 def test_handshake_that_a_dying_program_breaks_off_is_not_a_socket_mismatch(is_killed, is_reported):
     system = System().chat(3)
+    system.wire.wait(2)
     near, far = system.wire.tcp(BETA, ALFA, 7000)
     near.write(greeting())
     far.write(handshake("REP"))
@@ -428,3 +429,15 @@ def test_handshake_that_a_dying_program_breaks_off_is_not_a_socket_mismatch(is_k
     if is_killed:
         system.kill("beta")
     assert ("wrong_socket" in codes(system.chat(20).wire)) == is_reported
+
+
+def test_script_that_ends_right_after_its_wrong_socket_is_still_reported():
+    system, script = System().chat(3), "10.0.0.30"
+    subscriber, _proxy_end = system.wire.connect(script, "SUB", PROXY, "XPUB", 5558)
+    near, far = system.wire.tcp(script, ALFA, 7000)
+    near.write(greeting())
+    far.write(handshake("REP"))
+    near.close()
+    system.wire.wait(0.5)
+    subscriber.close()
+    assert "wrong_socket" in codes(system.chat(20).wire)

@@ -335,8 +335,31 @@ def test_claim_right_after_a_restart_may_be_undone_by_a_later_election(seconds_a
     assert any(isinstance(event, Found) and event.finding == "two_coordinators" for event in events) == is_reported
 
 
-@pytest.mark.parametrize(("reply", "is_listed"), [({"servers": []}, False), ({"result": "pardon?"}, None)])
-def test_reply_without_names_is_a_list_only_if_it_has_an_empty_one(reply, is_listed):
+def test_reported_rival_can_still_step_down_after_another_server_has_died():
+    group = Group(requests_per_second=3).work(20)
+    group.announce("s2")
+    group.coordinators["s2"] = "s2"
+    group.work(3).announce("s1")
+    group.work(5).kill("s3")
+    group.coordinators["s2"] = "s2"
+    assert "two_coordinators" in [finding.code for finding in summary_of(group.work(2)).findings]
+    group.publish("s1", b"servers", op="elected", coordinator="s2")
+    group.coordinators = {"s1": "s2", "s2": "s2"}
+    assert [finding.code for finding in summary_of(group.work(20)).findings] == ["gone"]
+
+
+@pytest.mark.parametrize(
+    ("reply", "is_listed"),
+    [
+        ({"servers": []}, False),
+        ({"servers": None}, False),
+        ({"servers": {"s1": {"status": "active"}, "s2": {"status": "active"}, "s3": {"status": "failed"}}}, True),
+        ({"servers": {"s3": {"status": "failed"}, "s2": {"status": "active"}}}, True),
+        ({"result": "pardon?"}, None),
+        ({"result": "pardon?", "error": None}, None),
+    ],
+)
+def test_reply_is_a_list_only_if_it_names_servers_or_has_an_empty_one(reply, is_listed):
     group = Group()
     group.mistakes.add("no heartbeats")
     group.work(2).ask("s1", "reference", {"op": "list"}, reply)

@@ -149,7 +149,9 @@ class CoordinatorWatcher:
             if other is sender or not other.connections or earlier.name == announcement.name:
                 continue
             pair = self._pairs.get((sender, other))
-            if pair is not None and self._was_disturbed(pair.later.time - ELECTION_SECONDS):
+            # A finding is withdrawn through its pair, so a reported pair must stay.
+            is_reported = self._findings.has(Key("two_coordinators", (sender, other)))
+            if pair is not None and not is_reported and self._was_disturbed(pair.later.time - ELECTION_SECONDS):
                 del self._pairs[sender, other]
                 pair = None
             # Without a pair in which the sender is the earlier claimant, it is the later one. With one, it claims
@@ -161,7 +163,7 @@ class CoordinatorWatcher:
                     reverse_pair.later = announcement
             elif announcement.time - earlier.time > OBJECTION_SECONDS or pair.objections >= OBJECTIONS_MAX:
                 pair.is_contested = True
-            elif not pair.is_contested and not self._findings.has(Key("two_coordinators", (sender, other))):
+            elif not pair.is_contested and not is_reported:
                 del self._pairs[sender, other]
                 self._pairs[other, sender] = _ClaimPair(earlier, announcement, pair.objections + 1)
         self.claims[sender] = announcement

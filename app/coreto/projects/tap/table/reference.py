@@ -10,7 +10,7 @@ from typing import NamedTuple
 from coreto.journal.table_events import Cell
 from coreto.projects.tap.findings.listing import Case, Key
 from coreto.projects.tap.hosts import Hosts
-from coreto.projects.tap.meaning.content import content_of
+from coreto.projects.tap.meaning.content import Leaf, content_of
 from coreto.projects.tap.meaning.message_kinds import Shape
 from coreto.projects.tap.meaning.reading import Meaning
 from coreto.projects.tap.meaning.words import says
@@ -82,13 +82,13 @@ class ServerListReader:
 
     def read(self, reply: WireMessage, act: str) -> ServerList | None:
         """Take the replies in their order. Return None for one without a list."""
-        if self._meaning.is_refusal(reply):
-            return None
         leaves = content_of(reply).leaves
         entries = [leaf for leaf in leaves if leaf.is_listed]
         names = self._meaning.servers_in(reply)
-        has_empty_list = any(leaf.value in ([], {}) for leaf in leaves)
-        if not (names or has_empty_list):
+        if not names and not any(map(_may_be_empty_list, leaves)):
+            return None
+        # In a map of servers, a status such as "failed" is about one of them.
+        if len(names) <= 1 and self._meaning.is_refusal(reply):
             return None
         shape = self._meaning.shape(reply)
         if act == "servers" or len(names) > 1 or (names and entries):
@@ -96,6 +96,12 @@ class ServerListReader:
         if shape not in self._listing_shapes:
             return None
         return ServerList(names, any(leaf.value is False or says("down", str(leaf.value)) for leaf in entries))
+
+
+def _may_be_empty_list(leaf: Leaf) -> bool:
+    if leaf.value is None:  # Go writes an empty slice that way
+        return not says("error", leaf.key)
+    return leaf.value in ([], {})
 
 
 class ListedRow(TableRow):
