@@ -410,3 +410,15 @@ def test_reference_may_repeat_a_timestamp_before_its_role_is_known():
     summary = tapped(wire, corrections=Corrections(lamport="clock")).summary()
     assert "reference" in [host.role for host in summary.hosts]
     assert summary.findings == []
+
+
+def test_refused_channel_stays_the_same_finding_while_other_servers_accept_it_in_turn():
+    group, events = Group().work(3), []
+    group.mistakes.add("s2 refuses")
+    for accepting in ("s1", "s3") * 8:
+        for server in ("s2", accepting):
+            group.request("ana", server, op="publish", room="geral", text=f"oi {len(group.texts)}")
+        group.wire.wait(1.5)
+    summary_of(group, events.append)
+    found = [event for event in events if isinstance(event, Found) and event.finding == "keeps_refusing"]
+    assert {event.on for event in found} == {True}

@@ -73,6 +73,8 @@ class _Streak:
     asker: Host
     count: int = 0
     last_time: float = 0.0
+    case: Case | None = None
+    """How it was reported. Naming another channel or another accepting server would withdraw that finding."""
 
 
 class RefusedRow(CountingRow):
@@ -110,21 +112,29 @@ class RefusedRow(CountingRow):
         self._update_cells()
         comparison = Comparison(bool(self.cells))
         cases: dict[Host, Case] = {}
-        for (host, act, channel), streak in self._streaks.items():
+        reported_first = sorted(self._streaks.items(), key=lambda item: item[1].case is None)
+        for (host, act, channel), streak in reported_first:
             if streak.count < REPEATS_MIN or streak.last_time < host.started:
                 continue
             comparison.differing.add(streak.asker)
             if streak.last_time - max(streak.time, host.started) < SETTLE_SECONDS:
                 continue
-            accepted_at, other = self._acceptances.get((act, channel), (0.0, host))
-            if act in _SERVER_ACTS:
-                case = Case(Key(self.code, (host,)), streak.time, streak.message, {"kind": streak.kind})
-                cases.setdefault(host, case)
-            elif accepted_at > streak.time:
-                fields = {"cause": "channel", "channel": channel[:WORD_MAX]}
-                cases.setdefault(host, Case(Key(self.code, (host, other)), streak.time, streak.message, fields))
+            if host in cases:
+                continue
+            streak.case = streak.case or self._case(host, act, channel, streak)
+            if streak.case:
+                cases[host] = streak.case
         comparison.cases = list(cases.values())
         return comparison
+
+    def _case(self, host: Host, act: str, channel: str, streak: _Streak) -> Case | None:
+        if act in _SERVER_ACTS:
+            return Case(Key(self.code, (host,)), streak.time, streak.message, {"kind": streak.kind})
+        accepted_at, other = self._acceptances.get((act, channel), (0.0, host))
+        if accepted_at <= streak.time:
+            return None
+        fields = {"cause": "channel", "channel": channel[:WORD_MAX]}
+        return Case(Key(self.code, (host, other)), streak.time, streak.message, fields)
 
 
 class ReceiptsRow(TableRow):
