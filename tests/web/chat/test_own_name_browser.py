@@ -87,6 +87,7 @@ def test_mistyped_name_is_withdrawn_at_a_switch_and_at_a_logout(room, phone):
         phone.tap("Yes")
         wait_until(lambda name=name: name in program.protected_names(), "the new name")
         wait_until(lambda former=former: former not in program.users(), "the withdrawal")
+        expect(phone.page.locator(".chat-me")).to_contain_text(name)  # until then, the heading is the former user's
         phone.is_in("# geral")
     phone.type("/logout")
     phone.page.click("dialog button.primary")
