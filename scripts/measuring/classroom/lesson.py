@@ -50,6 +50,7 @@ BOTS = 5
 PROMPT_SECONDS = 0.5
 PROTECTION_FACTOR_MAX = 1.5
 RECOVERY_SECONDS_MAX = 3.0
+LATE_WRITES_SHOWN = 8
 CATCH_UP_SECONDS_MAX = 15.0
 HIDDEN_MESSAGES = 100
 HIDE_SECONDS_MAX = 3.0
@@ -289,8 +290,9 @@ class Lesson:
             duration = event.ended - event.began
             print(f"{event.name:25} {duration:6.1f} s {median(waits):11.3f} s {max(waits):12.2f} s {recovery:17.1f} s")
             if recovery > RECOVERY_SECONDS_MAX:
-                last_texts = [write.text for write in late if write.ended > event.ended + RECOVERY_SECONDS_MAX]
-                print(f"  {len(last_texts)} writes were late, such as {last_texts[:5]}")
+                for write in sorted(late, key=lambda write: write.ended)[-LATE_WRITES_SHOWN:]:
+                    began, ended = write.began - event.ended, write.ended - event.ended
+                    print(f"  {write.text!r} took from {began:+.1f} s to {ended:+.1f} s after the event's end")
             self.slowest_writes[event.name] = max(waits)
             self.recovery_seconds[event.name] = recovery if writes else math.inf
 
