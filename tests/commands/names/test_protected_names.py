@@ -346,7 +346,7 @@ def test_direct_message_to_a_name_on_an_unverified_device_requires_confirmation(
     classmate, _digits = asking(terminal, "ana", "10.0.0.2")
     answer(prof, "/class admit", "Admitted, without access to earlier private messages: ana.")
     classmate.sees("The teacher has let you")
-    answer(classmate, "/history @prof", "(private message)")
+    answer(classmate, "/history @prof", "There are no direct messages with prof")  # not even who wrote to the owner
     answer(prof, "/message ana segredo", "To send it anyway, answer yes.")
     answer(prof, "Não", "Nothing was sent")
     answer(prof, "/message ana é você?", "somebody else may read this")
