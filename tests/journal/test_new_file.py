@@ -185,3 +185,10 @@ def test_report_that_root_replaces_keeps_its_owner(tmp_path):
     os.chown(report, 1234, 1235)
     write_replacing(report, "new")
     assert (report.stat().st_uid, report.stat().st_gid) == (1234, 1235)
+
+
+def test_replaced_report_changes_under_all_its_names(tmp_path):
+    (report := tmp_path / "report.html").write_text("the earlier one")
+    (tmp_path / "published.html").hardlink_to(report)
+    write_replacing(report, "new")
+    assert [file.read_text() for file in tmp_path.iterdir()] == ["new", "new"]

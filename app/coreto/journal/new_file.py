@@ -112,10 +112,18 @@ def write_new_parts(path: Path, parts: Iterable[str | bytes], notify: Notify, *,
             file.write(content)
 
 
-def _open_if_stream(path: Path) -> BinaryIO | None:
-    """Open a pipe, a device or a descriptor of this process, none of which can be replaced."""
+def is_stream(path: Path) -> bool:
+    """Whether this is a pipe, a device or a descriptor of this process, none of which can be replaced."""
+    return _descriptor_of(path) is not None or (path.exists() and not path.is_file() and not path.is_dir())
+
+
+def _descriptor_of(path: Path) -> int | None:
     numbered = _NUMBERED_DESCRIPTOR.fullmatch(str(path))
-    descriptor = int(numbered[1]) if numbered else _STANDARD_DESCRIPTORS.get(str(path))
+    return int(numbered[1]) if numbered else _STANDARD_DESCRIPTORS.get(str(path))
+
+
+def _open_if_stream(path: Path) -> BinaryIO | None:
+    descriptor = _descriptor_of(path)
     if descriptor is not None:  # it may lead to a file, but the caller goes on using the open one
         return os.fdopen(os.dup(descriptor), "wb")
     return path.open("wb") if path.exists() and not path.is_file() else None
@@ -161,6 +169,9 @@ def _inherit_permissions(finished: Path, target: Path) -> None:
 
 
 def _replace(finished: Path, target: Path) -> None:
+    if target.exists() and target.stat().st_nlink > 1:  # its other names would keep the earlier content
+        _rewrite(finished, target)
+        return
     try:
         finished.replace(target)
     except OSError as error:
