@@ -11,6 +11,7 @@ from coreto.cli.teaching import exercises
 from coreto.exercises.workers.limits import Limits
 from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
 from tests.support.exercises import own_version, solution_text
+from tests.support.systems import not_on_windows
 
 pytestmark = pytest.mark.processes
 
@@ -85,3 +86,20 @@ def test_class_junit_report_has_one_suite_per_submission_and_no_overall_grade():
 def test_flag_without_its_value_does_not_overwrite_a_solution():
     write_files({"ana.py": RIGHT})
     assert (simulate("--gradescope", "ana.py", "bia.py"), Path("ana.py").read_text("utf-8")) == (2, RIGHT)
+
+
+@pytest.mark.parametrize("language", ["javascript", "go", "java"])
+def test_unchanged_starter_in_another_language_does_not_rival_the_solution(language, monkeypatch):
+    write_files({"ana/mine.py": RIGHT, "ana/site/app.js": 'function show() {\n  exercise = "lamport";\n}'})
+    with monkeypatch.context() as patch:
+        patch.chdir("ana")
+        assert main(["learn", "lamport", "--in", language]) == 0
+    assert grade("ana", "--exercise", "lamport") == (0, "ok ok ok", [1, 1, 1])
+
+
+@not_on_windows("Windows has no /dev/fd")
+def test_descriptor_gets_one_report_with_the_final_result():
+    write_files({"mine.py": RIGHT})
+    with Path("out.json").open("wb") as file:
+        assert simulate("mine.py", "--gradescope", f"/dev/fd/{file.fileno()}") == 0
+    assert json.loads(Path("out.json").read_text("utf-8"))["score"] == 3

@@ -18,7 +18,7 @@ from coreto.exercises.submissions.projects import ProjectRules
 from coreto.exercises.submissions.roster import NO_NODE, Entry, graded_instead_of, with_rivals
 from coreto.exercises.trace import NOT_JUDGED, Failure
 from coreto.exercises.workers.class_verdicts import FileVerdict
-from coreto.journal.new_file import write_replacing
+from coreto.journal.new_file import is_stream, write_replacing
 from coreto.projects.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import reason_of, with_home
@@ -26,7 +26,7 @@ from coreto.texts.user_text import reason_of, with_home
 
 class ResultFiles:
     """Writes the JUnit and Gradescope files. They are rewritten as results arrive, so they are valid even if an
-    autograder kills the command."""
+    autograder kills the command. A pipe can't be rewritten, so it gets only the last version."""
 
     def __init__(self, options: argparse.Namespace) -> None:
         self.due = EXERCISES.get(name_in(options.due_exercise or ""))
@@ -37,6 +37,7 @@ class ResultFiles:
         self._level = options.level
         self._started = time.monotonic()
         self._has_results = False
+        self._text_by_stream: dict[Path, str] = {}
 
     @contextmanager
     def recording_errors(self) -> Iterator[None]:
@@ -48,6 +49,9 @@ class ResultFiles:
             if not self._has_results:
                 self.write([FileVerdict(self._name, failure=Failure(NOT_JUDGED, str(error)))])
             raise
+        finally:
+            for path, text in self._text_by_stream.items():
+                _write(path, text)
 
     def write(self, verdicts: Sequence[FileVerdict]) -> None:
         """Gradescope's file gets the first verdict."""
@@ -56,7 +60,7 @@ class ResultFiles:
         if len(suites) == 1:
             suites = [suites[0]._replace(seconds=round(time.monotonic() - self._started, 1))]
         if self._junit:
-            _write(self._junit, junit_xml(suites))
+            self._update(self._junit, junit_xml(suites))
         if self._gradescope:
             # A level after a failed one scores 0. In `coreto check`, the teacher would have to decide it.
             cases = [
@@ -65,7 +69,13 @@ class ResultFiles:
             weights = {case.number: 1.0 for case in cases}
             warning = _("This score is incomplete: not every level got a verdict. Review this submission.")
             text = gradescope_json(suites[0]._replace(cases=cases), weights, warning)
-            _write(self._gradescope, text)
+            self._update(self._gradescope, text)
+
+    def _update(self, path: Path, text: str) -> None:
+        if is_stream(path):
+            self._text_by_stream[path] = text
+        else:
+            _write(path, text)
 
     def _cases(self, verdict: FileVerdict) -> Iterator[Case]:
         failure = verdict.failure

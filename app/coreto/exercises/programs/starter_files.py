@@ -6,7 +6,7 @@ from pathlib import Path
 from string import Template
 
 from coreto.exercises.catalogue import Exercise
-from coreto.exercises.programs.languages import Language
+from coreto.exercises.programs.languages import LANGUAGES, Language
 from coreto.texts import _
 
 TEMPLATES = Path(__file__).with_name("starters")
@@ -34,3 +34,14 @@ def starter_text(exercise: Exercise, language: Language, task_lines: list[str], 
     template = Template((TEMPLATES / f"{language.name}.txt").read_text("utf-8"))
     stem = Path(starter_name(exercise, language)).stem
     return template.substitute(task="\n".join(comments), exercise=exercise.name, stem=stem)
+
+
+def bare_starters(exercise: Exercise) -> list[str]:
+    """Return the starter in each language, without the task's text."""
+    return [starter_text(exercise, language, [], "") for language in LANGUAGES.values()]
+
+
+def without_comments(source: str) -> str:
+    """Return a program without its lines of `//` comments, and without any white space."""
+    code_lines = [line for line in source.splitlines() if not line.lstrip().startswith("//")]
+    return "".join("".join(code_lines).split())

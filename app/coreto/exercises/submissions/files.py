@@ -22,7 +22,7 @@ from coreto.exercises.source_map import (
     Helpers,
 )
 from coreto.exercises.student_code.helper_files import read_from_disk, settings_names
-from coreto.exercises.student_code.source_clues import declared_exercise, may_have_node
+from coreto.exercises.student_code.source_clues import declared_exercise, exercise_run_by, may_have_node
 from coreto.exercises.student_code.source_files import (
     NOTEBOOK_ENDING,
     PYTHON_ENDINGS,
@@ -197,7 +197,7 @@ def _read(path: Path, name: Path, nesting: int) -> list[ClassFile]:
             return [ClassFile(name, Content.OTHER, problem=problem)]
         return [ClassFile(name, Content.OTHER if _is_notebook(path) else Content.UNREADABLE, problem=problem)]
     if language_of(path):
-        return [ClassFile(name, Content.NODE, source) if declared_exercise(source) else ClassFile(name, Content.OTHER)]
+        return [ClassFile(name, Content.NODE, source) if exercise_run_by(source) else ClassFile(name, Content.OTHER)]
     if may_have_node(source):
         return [ClassFile(name, Content.NODE, source)]
     return [ClassFile(name, Content.OTHER if _is_notebook(path) else Content.NO_NODE, source)]
