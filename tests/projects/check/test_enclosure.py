@@ -326,3 +326,20 @@ def test_submission_cannot_read_a_disk_that_is_mounted_in_mnt(tmp_path):
     in_own_mounts = ["unshare", "--map-root-user", "--mount", "sh", "-c", plant, "sh", sys.executable, "-c", check]
     ended = subprocess.run(in_own_mounts, capture_output=True, text=True, cwd=Path(__file__).parents[3], check=False)
     assert ended.stdout.split() == ["[secret]", "[]"], ended.stderr
+
+
+def test_own_program_reads_and_writes_a_home_folder_that_has_a_mount_in_it(home):
+    line = (
+        "echo new > ~/new && echo more >> ~/tool/lib/word && echo more >> ~/disks/usb/file"
+        " && echo $(cat ~/new ~/grades.csv ~/tool/lib/word ~/disks/usb/file)"
+    )
+    check = (
+        "from tests.projects.check.test_enclosure import last_line\n"
+        f"print(last_line({str(home.parent / 'group')!r}, {line!r}))"
+    )
+    plant = 'mkdir -p ~/disks/usb && mount -t tmpfs tmpfs ~/disks/usb && echo mounted >~/disks/usb/file && "$@"'
+    script = f"{plant} && cat ~/disks/usb/file"
+    in_own_mounts = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, "sh", sys.executable, "-c", check]
+    ended = subprocess.run(in_own_mounts, capture_output=True, text=True, cwd=Path(__file__).parents[3], check=False)
+    assert ended.stdout.splitlines() == ["new secretfoundmore mounted more", "mounted"], ended.stderr
+    assert ((home / "new").exists(), (home / "tool/lib/word").read_text()) == (False, "found")
