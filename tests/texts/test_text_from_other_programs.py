@@ -203,3 +203,9 @@ def test_capital_before_a_closing_quote_is_not_taken_for_damage(tmp_path, encodi
     text = "“ATÉ AMANHÃ”, disse a irmã. «MAÇÃ»\n"
     (tmp_path / "file").write_bytes(text.encode(encoding))
     assert read_file(tmp_path / "file", 1000) == text
+
+
+def test_file_in_the_code_page_of_cmd_is_refused_without_a_claim_that_it_has_utf8(tmp_path):
+    (tmp_path / "file").write_bytes("eleição, revisão e comunicação\n".encode("cp850"))
+    with pytest.raises(UnreadableError, match="the file is not in UTF-8"):
+        read_file(tmp_path / "file", 1000)
