@@ -139,7 +139,7 @@ class TestWithoutARule:
 
     @further_rule
     def test_missing_message_that_is_not_fetched_from_history_makes_a_run_invalid(self, monkeypatch, soon):
-        monkeypatch.setattr(InboxWorker, "_send_fetch", lambda self, fetch, code, readers, now: None)
+        monkeypatch.setattr(InboxWorker, "_send_fetch", lambda self, askers, now: None)
         finding = assert_broken(run(built_in("slow-joiner")), "heard")
         assert "never received" in finding.what
 
