@@ -347,11 +347,11 @@ class ChatSession:
         self.own_names.add(user)
         self.remember(users=[user])
 
-    def forget_user(self, *, erases_screen: bool = True) -> bool:
+    def forget_user(self, *, erases_screen: bool = True, may_withdraw: bool = True) -> bool:
         """Log out, leave all conversations, and drop everything that the next user must not see. Return whether the
         name was withdrawn, because it has neither written nor received anything."""
         self.save_user(logged_out=True)  # first, because the window may be closed during the wait for the servers
-        is_withdrawn = self._sign_off(withdraws=bool(self.user) and self.last_sent is None)
+        is_withdrawn = self._sign_off(withdraws=may_withdraw and bool(self.user) and self.last_sent is None)
         if is_withdrawn:
             with self.known_names_lock:
                 self.known_names.users = tuple(name for name in self.known_names.users if name != self.user)

@@ -246,6 +246,15 @@ def test_mistyped_name_is_withdrawn_when_its_owner_leaves_it(reachable, terminal
     assert not person.session.memory.codes.has_code("BiaSouza")
 
 
+def test_piped_script_that_changes_names_can_write_to_its_first_one(cluster):
+    with connect(cluster, "10.0.0.1") as chat:
+        session = ChatSession(chat)
+        session.opens_conversations = True  # as after a first line that is only a name
+        for line in ("/login lia", "/login rui", "/message lia oi"):
+            execute(session, line)
+        assert [message.message for message in chat.history(user="lia")] == ["oi"]
+
+
 def test_repeated_login_asks_to_protect_a_name_that_the_teacher_has_freed(reachable, terminal, cluster):
     bia = terminal("bia", "10.0.0.1")
     bia.sees("You are in geral")

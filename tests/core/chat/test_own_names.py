@@ -52,7 +52,6 @@ def test_admitted_device_can_neither_open_nor_withdraw_the_name(classroom):
 
 def test_withdrawn_name_leaves_nothing_behind(classroom):
     classroom.at(ANAS_MACHINE, "place", place="geral", joined=True, **ZOE)
-    classroom.at(ANAS_MACHINE, "login", **ZOE)
     assert classroom.at(BIAS_MACHINE, "login", user="Zoe")["rule"] == "name_similar"
     classroom.restart()
     assert classroom.withdraws()
@@ -73,11 +72,21 @@ def test_withdrawn_name_leaves_nothing_behind(classroom):
         (BIAS_MACHINE, "message", {"src": "bia", "dst": "zoe", "message": "oi"}),
         (ANAS_MACHINE, "channel", {"channel": "sala", **ZOE}),
         (BIAS_MACHINE, "login", ZOE),
+        (ANAS_MACHINE, "login", ZOE),
+        (ANAS_MACHINE, "protect", ZOE),
         (TEACHER, "moderate", {"action": "hide", "user": "zoe"}),
     ],
 )
 def test_used_name_stays_protected(classroom, machine, service, data):
     assert classroom.at(machine, service, **data)["status"] != "erro"
+    assert not classroom.withdraws()
+    assert classroom.send("users")["protected"] == ["zoe"]
+
+
+def test_reader_who_has_joined_a_second_channel_keeps_the_name(classroom):
+    classroom.send("channel", channel="avisos")
+    for channel in ("geral", "avisos"):
+        classroom.at(ANAS_MACHINE, "place", place=channel, joined=True, **ZOE)
     assert not classroom.withdraws()
     assert classroom.send("users")["protected"] == ["zoe"]
 

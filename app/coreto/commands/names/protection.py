@@ -469,7 +469,8 @@ def log_out_before_switch(session: ChatSession, next_user: str) -> None:
     removes_code = would_leave_code(session, next_user)
     if removes_code:
         remove_saved_code(session, user)
-    if session.forget_user(erases_screen=_may_show_private_text(session)):
+    # A script that plays several users may come back to this one.
+    if session.forget_user(erases_screen=_may_show_private_text(session), may_withdraw=session.can_ask):
         session.chat.codes.forget(user)
         session.notices.add(withdrawal_notice(user))
     elif removes_code:

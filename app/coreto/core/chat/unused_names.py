@@ -5,12 +5,14 @@ withdraw the name. A name is *used*, for good, once:
 
 - it has written or received anything;
 - the teacher has made a decision about it;
-- it has logged in from another computer, or twice while it was unprotected. That login may be a program or a phone,
-  whose next message would be refused.
+- it has logged in twice. The other login may be a program, a phone or a window, whose next message would be refused.
+
+A name also stays while it is in a second conversation: a login opens only one, so its user has chosen the other.
 """
 
 from __future__ import annotations
 
+from coreto.core.chat.channels import read_positions
 from coreto.core.chat.tables import Tables
 from coreto.core.chat.topics import find_user
 from coreto.wire.log import Command, SourcedCommand
@@ -24,8 +26,8 @@ def on_login(tables: Tables, command: SourcedCommand, *, is_new: bool, is_protec
     if is_new:
         tables.put("unused_names", (command.user,), (command.machine,))
         return
-    may_be_another_program = command.kind == "login" and not is_protected
-    if may_be_another_program or not _was_created_by(tables, command):
+    is_first_protection = command.kind == "protect" and not is_protected
+    if not is_first_protection or not _was_created_by(tables, command):
         mark_used(tables, command.user)
 
 
@@ -36,7 +38,10 @@ def mark_used(tables: Tables, user: str) -> None:
 
 def may_withdraw(tables: Tables, command: Command) -> bool:
     topic = find_user(tables, command.user)
-    return topic is not None and topic.last_seq == 0 and _was_created_by(tables, command)
+    if topic is None or topic.last_seq or not _was_created_by(tables, command):
+        return False
+    positions = read_positions(tables, tables.scan("places", (command.user,), limit=READ_POSITIONS_PER_SCAN))
+    return sum(bool(position.joined) for position in positions.values()) <= 1
 
 
 def remove_user(tables: Tables, user: str) -> None:
