@@ -105,6 +105,13 @@ def test_script_moderates_a_message_only_if_exactly_one_fits(teacher, chat, acti
     assert chat.decisions == [(action.replace("-", "_"), indexes[0])]
 
 
+@pytest.mark.parametrize(("texts", "meant"), [(("oi", "oi gente"), 0), (("oi gente", "oi gente"), 1)])
+def test_script_moderates_a_message_of_which_no_more_can_be_quoted(teacher, chat, texts, meant):
+    indexes = publish(teacher, *texts)
+    execute(teacher, f'/class hide "{texts[0]}"')
+    assert chat.decisions == [("hide", indexes[meant])]
+
+
 def test_hiding_the_same_words_twice_hides_two_messages(teacher, chat):
     indexes = publish(teacher, "spam", "spam", "no spam here")
     teacher.mode = Mode.PAGE

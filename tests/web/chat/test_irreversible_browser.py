@@ -5,6 +5,7 @@ from playwright.sync_api import expect
 
 from coreto import Client
 from tests.support.classroom import PROJECTOR, taught_cluster, windows
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.timeout(300)
 LAPTOP = (1000, 700)
@@ -58,6 +59,27 @@ def test_typed_hide_asks_as_its_button_does_and_prefers_whole_words(browser, roo
         prof.sees("ainda aqui")
         prof.type("/class free-all")
         assert "lose their private messages" in question(prof)
+
+
+def test_typed_hide_finds_the_oldest_message_to_which_the_teacher_has_scrolled(browser, room):
+    cluster, _address, client = room
+    client.login("ugo")
+    client.create_channel("longo")
+    for text in ("meu cpf 123", *(f"mensagem {number}" for number in range(230))):
+        client.publish("ugo", "longo", text)
+    with windows(browser) as window:
+        prof = teacher_in_chat(window, cluster)
+        prof.type("/join longo")
+        prof.sees("mensagem 229")
+        prof.message("mensagem 229").hover()
+
+        def has_reached_top():
+            prof.page.mouse.wheel(0, -6000)
+            return prof.message("meu cpf 123").count()
+
+        wait_until(has_reached_top, "the oldest message")
+        prof.type('/class hide "meu cpf"')
+        assert "ugo: “meu cpf 123”" in question(prof)
 
 
 def test_student_can_delete_only_their_own_channel_and_cannot_create_a_twin(browser, room):

@@ -28,9 +28,12 @@ def messages_containing(session: ChatSession, text: str) -> list[ChatMessage]:
 
 
 def message_to_moderate(session: ChatSession, text: str) -> ChatMessage:
-    """Return the best fit for `text`. A script can't see which message that is, so exactly one must fit."""
+    """Return the best fit for `text`. A script can't see which message that is, so only it and its copies may fit."""
     fitting = messages_containing(session, text)
-    if len(fitting) > 1 and not session.can_ask:
+    quoted_in_full = [message for message in fitting if comparable(message.message) == comparable(text)]
+    fitting = quoted_in_full or fitting
+    are_different = len({(message.user, message.message) for message in fitting}) > 1
+    if are_different and not session.can_ask:
         raise ChatError(
             _("{count} messages contain '{text}'. Quote more of the one you mean.", count=len(fitting), text=text)
         )

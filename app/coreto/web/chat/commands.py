@@ -9,6 +9,7 @@ shows it, and after a yes repeats the request with `is_confirmed`.
 
 from __future__ import annotations
 
+from collections import deque
 from typing import Any
 
 import msgspec
@@ -131,7 +132,7 @@ def run_as_user(tab: TabSession, request: UserCommandRequest) -> dict[str, Any]:
 
 def run_class_command(tab: TabSession, request: ClassCommandRequest) -> dict[str, Any]:
     session = _session(tab, request)
-    session.shown_messages.extend(ChatMessage("", one.user, one.text, 0.0, index=one.index) for one in request.shown)
+    session.shown_messages = deque(ChatMessage("", one.user, one.text, 0.0, index=one.index) for one in request.shown)
     result = BY_NAME["class"].handler(session, decision=request.decision)
     return _answer(session, result, is_confirmed=request.is_confirmed)
 

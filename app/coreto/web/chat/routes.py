@@ -33,8 +33,8 @@ from coreto.wire.name_codes import new_code
 PATH_CACHE_SECONDS = 2.0
 """A message's path is read from the journal at most once in this many seconds; a server may get the entry later."""
 PATH_CACHE_SIZE = 64
-CLASS_COMMAND_BYTES_MAX = 3_000_000
-"""Maximum size of a request that carries the 200 latest messages on the teacher's screen, however long."""
+CLASS_COMMAND_BYTES_MAX = 3_600_000
+"""Maximum size of a request that carries the 240 messages on the teacher's screen, however long."""
 
 
 class CommandRequest(ChatRequest):

@@ -7,13 +7,12 @@ import { changeChannel, find, join, leave, markRead, toggleIgnored } from "./act
 import { keepCode } from "./codes.js";
 import { askToUnprotect, switchUser } from "./logout.js";
 import { folded } from "./rows.js";
-import { isDirect } from "./stretch.js";
+import { isDirect, STRETCH_MAX } from "./stretch.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
 /** @typedef {import("./types.js").Command} Command */
 
 const SUGGESTIONS_MAX = 6;
-const SHOWN_MAX = 200; // the latest messages that a quoted text may mean, as at the prompt
 const CHOOSING = ["join", "channel", "history", "leave", "login"]; // commands that may change the open conversation
 const NEEDS_CONVERSATION = ["", "me", "history", "leave", "topic", "rename"]; // unless they name one
 const BEGINS_WITH_PERSON = /^\/\S+\s+@\S+\s+\S/; // such as `/history @Bia Souza`
@@ -207,7 +206,7 @@ function bestFit(messages, wanted) {
 
 /** Run `/class`, for a typed line or for a button. @param {Talk} talk @param {import("./types.js").Message[]} messages those that a quoted text may mean */
 export function runClassCommand(talk, decision = "", messages = readable(talk)) {
-  const shown = messages.slice(-SHOWN_MAX).map(({ index, user, text }) => ({ index, user, text }));
+  const shown = messages.slice(-STRETCH_MAX).map(({ index, user, text }) => ({ index, user, text }));
   return runCommand(talk, "class", { decision, shown });
 }
 
