@@ -97,7 +97,7 @@ def test_an_unknown_command_is_a_usage_error(run):
 
 
 def test_piped_line_of_c_is_sent_but_comments_are_not(run, chat):
-    script = "#!/bin/coreto\n#setup\n/login ana\n/join geral\n# note\n#/leave\n##\n#include <stdio.h>\n#geral\n"
+    script = "#!/bin/coreto\n#setup\n/login ana\n/join geral\n# note\n#/leave\n##\n#=== a\n#include <stdio.h>\n#geral\n"
     assert run(script)[0] == 0
     assert [message.message for message in chat.rooms["geral"]] == ["#include <stdio.h>", "#geral"]
 
