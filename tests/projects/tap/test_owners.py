@@ -30,14 +30,17 @@ PROGRAMS = sorted(ADDRESSES)
 class Computer(Processes):
     """The operating system of a `Group` on loopback. It knows the lasting and the listening sockets."""
 
-    def __init__(self, group, *, has_names=True):
+    def __init__(self, group, *, has_names=True, threads=()):
+        """The programs in `threads` run in one process."""
         super().__init__()
+        self._threads = threads
         self._group = group
         self._has_names = has_names
         self._names_by_pid = {}
         self._pids_by_name = {}
 
     def _pid(self, name):
+        name = self._threads[0] if name in self._threads else name
         if name not in self._pids_by_name:
             self._pids_by_name[name] = len(self._names_by_pid) + 1
             self._names_by_pid[self._pids_by_name[name]] = name
@@ -158,6 +161,46 @@ def test_killed_follower_is_down_at_once_and_comes_back_as_the_same_program(watc
     assert (watching.programs(), [event.name for event in watching.of(RoleStarted)]) == (PROGRAMS, ["s3"])
     gone = "s3 closed all its connections and never reconnected, while the others kept running."
     assert [line for line in watching.lines if "s3" in line] == [gone, f"No longer true: {gone}"]
+
+
+@pytest.mark.parametrize(
+    "threads",
+    [
+        ("broker", "proxy"),
+        ("broker", "reference"),
+        ("s1", "proxy"),
+        ("s1", "broker"),
+        ("ana", "bia"),
+        ("ana", "bia", "s1"),
+        PROGRAMS,
+    ],
+    ids="+".join,
+)
+def test_threads_of_one_process_are_separate_programs(watch, threads):
+    group = Group(requests_per_second=6).work(4)
+    watching = watch(group, Computer(group, has_names=False, threads=threads)).follow(group, 0)
+    assert (watching.programs(), watching.of(Found)) == (PROGRAMS, [])
+
+
+def test_other_processes_beside_threads_are_still_known_and_do_not_start_the_page_again(watch):
+    group = Group(requests_per_second=6)
+    computer = Computer(group, threads=("broker", "proxy"))
+    watching = watch(group, computer).follow(group, 3)
+    start_count = watching.start_count
+    computer.kill("s3")
+    watching.follow(group.kill("s3"), 1)
+    assert [event.name for event in watching.of(RoleEnded)] == ["s3"]
+    watching.follow(group.start("s3"), 3)
+    assert (watching.programs(), watching.start_count) == (PROGRAMS, start_count)
+
+
+def test_server_with_many_sockets_that_is_on_its_own_list_of_peers_stays_one_program(watch):
+    group = Group(requests_per_second=6)
+    group._open("s1", "DEALER", "s1", "ROUTER", 7001)
+    group._open("s2", "DEALER", "s1", "ROUTER", 7001)
+    group._open("s1", "SUB", "s1", "XPUB", 7002)
+    watching = watch(group).follow(group, 3)
+    assert (watching.programs(), watching.start_count) == (PROGRAMS, 1)
 
 
 class DealerGroup(Group):

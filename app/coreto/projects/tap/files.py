@@ -119,6 +119,10 @@ def study_capture(
         layout.late = late_sockets
         preview_tap = preview()
     if preview_tap.sharing.survey(pieces(), layout, Protobuf(protos), corrections, preview_tap.known_addresses):
+        if processes:  # the operating system knows this computer's other programs better
+            local_addresses = preview_tap.local_addresses
+            ports = processes.threaded_ports()
+            layout.keep_programs_with(lambda socket: socket.machine not in local_addresses or socket.port in ports)
         preview_tap = preview()
     return preview_tap
 

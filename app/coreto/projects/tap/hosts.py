@@ -87,8 +87,10 @@ class Hosts:
         the end that connects, and 0 for the end that listens.
         """
         if (machine := self.layout.machines.get(address)) is not None:
-            program = self.layout.programs.get(SocketId(machine, port, connection))
-            return self._host_of_program(program) if program else self.program_at(machine)
+            if program := self.layout.programs.get(SocketId(machine, port, connection)):
+                return self._host_of_program(program)
+            if not (port and address in self.local_addresses):
+                return self.program_at(machine)
         is_socket = self.is_shared(address) and bool(port)
         endpoint = write_endpoint(address, port) if is_socket else address
         host = self._by_endpoint.get(endpoint)

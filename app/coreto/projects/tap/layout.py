@@ -7,6 +7,7 @@ belong to which program, where several programs share an address. `survey` fills
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -48,6 +49,13 @@ class Layout:
     programs: dict[SocketId, Program] = field(default_factory=dict)
     lasting_groups: set[tuple[str, frozenset[SocketId]]] = field(default_factory=set)
     """The name and the sockets of each program, without the sockets that served a single request."""
+
+    def keep_programs_with(self, is_wanted: Callable[[SocketId], bool]) -> None:
+        """Forget the programs that have no wanted socket."""
+        kept = {program for socket_id, program in self.programs.items() if is_wanted(socket_id)}
+        self.programs = {socket_id: program for socket_id, program in self.programs.items() if program in kept}
+        wanted_groups = ((name, frozenset(filter(is_wanted, ids))) for name, ids in self.lasting_groups)
+        self.lasting_groups = {(name, ids) for name, ids in wanted_groups if ids}
 
 
 def write_endpoint(address: str, port: int) -> str:

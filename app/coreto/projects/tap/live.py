@@ -3,9 +3,9 @@
 Time is the capture's: if no packet arrives, no time passes, so a stalled pipe or a backlog makes nothing overdue.
 
 On this computer, the operating system says which sockets form a program (see `owners`). It cannot do so for a capture
-from another computer, and it does not know the socket types of connections that are older than the capture. In these
-two cases a copy of the stream is studied regularly, as a file would be. If that shows something new, a new `Tap` reads
-the copy from its beginning.
+from another computer or for threads of one process, and it does not know the socket types of connections that are older
+than the capture. In these cases a copy of the stream is studied regularly, as a file would be. If that shows something
+new, a new `Tap` reads the copy from its beginning.
 """
 
 from __future__ import annotations
@@ -133,6 +133,10 @@ class LiveTap:
     def _study_if_due(self, now: float) -> None:
         if self._copy is None:
             return
+        # At once, so that no finding about a process that is not one program is shown.
+        while commands := self.tap.threaded_commands() - self._processes.threaded_commands:
+            self._processes.threaded_commands |= commands
+            self._study(is_forced=True)
         is_last = (
             self.tap.messages >= COPY_MESSAGES_MAX
             or self.tap.connection_count >= COPY_CONNECTIONS_MAX

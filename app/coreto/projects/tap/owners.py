@@ -9,6 +9,8 @@ The evidence, strongest first:
 Any other socket is loose. A name is tied to a process by a port that its message mentions, by the process's command
 line, by the name that the process gives the broker, or by a Lamport clock that it keeps continuing. Until then, a
 server's name is a loose host too.
+
+A process may run several programs as threads. Once the traffic shows that, the process is no evidence any more.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ from coreto.projects.tap.formats.payloads import Payload, is_numbered, is_word, 
 from coreto.projects.tap.hosts import OTHERS, Hosts, is_own_name
 from coreto.projects.tap.meaning.content import fields_of
 from coreto.projects.tap.meaning.words import says
-from coreto.projects.tap.message import Host
+from coreto.projects.tap.message import Host, WireMessage
 from coreto.projects.tap.processes import Endpoint, Process, Processes
 from coreto.projects.tap.survey.programs import MENTIONED_PORT, VOTES_SHARE, VOTES_SURE
 from coreto.projects.tap.survey.sockets import CLOCK_STEP
@@ -50,6 +52,10 @@ class Owners:
         self._names: dict[Host, str] = {}
         """The name that was tied to each process. Its `alias` follows only once the roles are known."""
         self._votes: dict[Host, Counter[Host]] = defaultdict(Counter)
+        self._names_at_ports: dict[Process, dict[int, str]] = defaultdict(dict)
+        """For each process, the name of the server that has registered with each of its ports."""
+        self._introductions: dict[tuple[Process, Host], dict[str, int]] = defaultdict(dict)
+        """The first two names with which a process has logged in or registered at a host, each with its connection."""
         hosts.local_addresses = processes.local_addresses
 
     # A new connection.
@@ -151,6 +157,7 @@ class Owners:
         for key, value in fields:
             match = MENTIONED_PORT.fullmatch(str(value)) if isinstance(value, str) or says("port", key) else None
             if match and (process := self._processes.listener((address, int(match[1])))):
+                self._names_at_ports[process].setdefault(int(match[1]), name)
                 return self._named(self._host_of(process, time), name)
         if host := self._started_as(name):
             return self._named(host, name)
@@ -186,6 +193,34 @@ class Owners:
     def _nameless(self) -> list[Host]:
         running = (host for host in self._current if not (host.is_down or host in self._names))
         return [host for host in running if not host.alias and host.role in ("server", "client", "unknown")]
+
+    # Threads.
+
+    def on_message(self, message: WireMessage) -> None:
+        """Take a message from the end that connects, and note the name with which it logs in or registers."""
+        process = self._current.get(message.sender)
+        if process is None or message.pattern == "reply":
+            return
+        if not (says("login", message.kind) or says("asks the reference", message.kind)):
+            return
+        known_names = self._introductions[process, message.receiver]
+        # A client whose name is refused may try another on the same connection.
+        if len(known_names) > 1 or message.connection in known_names.values():
+            return
+        names = {str(value) for key, value in _fields_in(message.payload) if is_word(value) and is_own_name(key)}
+        if len(names) == 1:
+            known_names.setdefault(names.pop(), message.connection)
+
+    def threaded_commands(self) -> set[tuple[str, ...]]:
+        """Return the commands of the processes that have the sockets of several roles, or give several names."""
+        processes = {process for host, process in self._current.items() if _has_several_roles(host)}
+        processes |= {process for process, names in self._names_at_ports.items() if len(set(names.values())) > 1}
+        for (process, peer), names in self._introductions.items():
+            # A server may pass the logins of its users on to another server.
+            are_own_names = peer.role in ("reference", "broker") or self._by_process[process].role == "client"
+            if len(names) > 1 and are_own_names:
+                processes.add(process)
+        return {process.command for process in processes}
 
     # Later evidence.
 
@@ -260,6 +295,19 @@ def _fields_in(payload: Payload) -> Fields:
 
 def _is_request_word(word: str) -> bool:
     return any(says(concept, word) for concept in ("asks the reference", "heartbeat", "list", "time request"))
+
+
+def _has_several_roles(host: Host) -> bool:
+    """Whether a process is a proxy, a broker or the reference, and something else too. A connection to itself does not
+    show that: a server may be on its own list of peers."""
+    listening_types = {link.socket for link in host.links if link.listens}
+    if {"XSUB", "XPUB"} <= listening_types:
+        return any(link.socket not in ("XSUB", "XPUB") for link in host.links)
+    if host.role == "broker":
+        return not listening_types.isdisjoint(("XSUB", "XPUB", "REP"))
+    serves_own_broker = any(link.peer is host and link.listens and link.socket == "DEALER" for link in host.links)
+    registers_with_itself = any(says("rank", word) for _key, word in host.first_words.get(host, ()))
+    return serves_own_broker or registers_with_itself or host.reason == "several"
 
 
 def _has_word(process: Process, word: str) -> bool:

@@ -49,6 +49,9 @@ class Processes:
         computer, which has the same loopback address."""
         self.end_times: dict[Process, float] = {}
         """When each owner was found to have ended, in Unix seconds."""
+        self.threaded_commands: set[tuple[str, ...]] = set()
+        """The commands that run several programs in one process. Such a process does not show whose a socket is, so it
+        is never given as an owner."""
         self._is_fresh = False
         self._own_addresses: set[str] | None = None
         self._pids: dict[tuple[Endpoint, Endpoint], int | None] = {}
@@ -73,10 +76,24 @@ class Processes:
             self._answers[key] = self._look_up(local, remote, listens=listens)
             if len(self._answers) > ANSWERS_MAX:
                 del self._answers[next(iter(self._answers))]
-        return self._answers[key]
+        return self._unless_threaded(self._answers[key])
 
     def listener(self, endpoint: Endpoint) -> Process | None:
         """Return the process that listens at a port of this computer, or the one that last did."""
+        return self._unless_threaded(self._look_up_listener(endpoint))
+
+    def threaded_ports(self) -> set[int]:
+        """Return the ports of the sockets that were found in processes with several programs."""
+        return {
+            port
+            for ((_address, port), _remote, _began), process in self._answers.items()
+            if process and process.command in self.threaded_commands
+        }
+
+    def _unless_threaded(self, process: Process | None) -> Process | None:
+        return None if process and process.command in self.threaded_commands else process
+
+    def _look_up_listener(self, endpoint: Endpoint) -> Process | None:
         address, port = endpoint
         if address not in self.local_addresses:
             return None
@@ -97,7 +114,7 @@ class Processes:
         if remote[0] in self.local_addresses:
             self.local_addresses.add(local[0])
         process = self._process(self._pids.get((local, remote)))
-        return process or (self.listener(local) if listens else None)
+        return process or (self._look_up_listener(local) if listens else None)
 
     def _is_own_address(self, address: str) -> bool:
         if self._own_addresses is None:

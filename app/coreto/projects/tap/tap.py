@@ -102,6 +102,7 @@ class Tap:
         self._owners: Owners | None = after._owners if after else None
         if processes and not after:
             self._owners = Owners(self._hosts, processes)
+        self._processes = processes
         self._given_addresses = {*(names or ()), *corrections.names} - set(LOOPBACK)
         if after:
             self.meaning.infer(is_last=True)
@@ -241,10 +242,22 @@ class Tap:
         return self._connections.may_resume
 
     @property
+    def local_addresses(self) -> set[str]:
+        """The addresses in the capture that are this computer's."""
+        addresses = self._hosts.local_addresses
+        return {*addresses, *(LOOPBACK if addresses & set(LOOPBACK) else ())}
+
+    @property
     def known_addresses(self) -> set[str]:
-        """The addresses that need no survey: the user has named their one program, or they are this computer's."""
-        local_addresses = self._hosts.local_addresses
-        return {*self._given_addresses, *local_addresses, *(LOOPBACK if local_addresses & set(LOOPBACK) else ())}
+        """The addresses that need no survey: the user has named their one program, or each program there is a process
+        of this computer."""
+        if self._processes and self._processes.threaded_commands:
+            return self._given_addresses
+        return self._given_addresses | self.local_addresses
+
+    def threaded_commands(self) -> set[tuple[str, ...]]:
+        """Return the commands of the processes that this tap takes for one program, although they run several."""
+        return self._owners.threaded_commands() if self._owners else set()
 
     @property
     def needs_survey(self) -> bool:
@@ -373,6 +386,8 @@ class Tap:
         """Take a message that its sender wrote itself: read its Lamport timestamp, and report one that lags."""
         payload = message.payload
         self._formats.add(payload)
+        if self._owners and not direction.listens:
+            self._owners.on_message(message)
         # A message that the sender has certainly read: the request that it answers, or the last reply on its REQ
         # socket.
         read_before = message.request.payload if message.request else direction.last_reply
