@@ -334,6 +334,18 @@ def test_failed_lookup_of_an_unknown_program_counts_only_for_the_name_of_a_role(
     assert [finding.code for finding in summary.findings] == ["unresolved"] * is_reported
 
 
+@pytest.mark.parametrize(("lookups_per_burst", "codes"), [(12, ["unresolved"]), (3, [])])
+def test_any_short_name_is_unresolved_if_it_is_retried_as_zeromq_does(lookups_per_burst, codes):
+    system = System()
+    for _burst in range(5):
+        for _lookup in range(lookups_per_burst):
+            for _address_family in range(4):
+                system.wire.dns("10.9.0.7", "roteador")
+            system.wire.wait(0.15)
+        system.chat(15)
+    assert [finding.code for finding in tapped(system.wire).summary().findings] == codes
+
+
 @pytest.mark.processes
 def test_operating_system_names_the_process_at_each_end_and_reports_its_end():
     program = "import socket, sys; held = socket.create_connection(('127.0.0.1', int(sys.argv[1]))); input()"

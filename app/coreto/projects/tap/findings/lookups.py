@@ -7,13 +7,16 @@ When Coreto runs the project, its own name server knows all containers, so a fai
 capture file the two cases look alike, so a name is reported only if it is still asked for after `MISSING_SECONDS`.
 
 A capture also has the lookups of browsers and system services. So a failure counts only if a named container asked, or
-if the name looks like that of a role, such as `broker`.
+if the name has no dot and is retried several times a second, as ZeroMQ does. A name server that is slow or cannot be
+reached hides that pace, so a name that looks like that of a role, such as `broker`, counts at any pace.
 """
 
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 
+from coreto.projects.tap.findings.connecting import RETRIES_MIN, RETRY_SECONDS
 from coreto.projects.tap.findings.listing import Findings, Key
 from coreto.projects.tap.hosts import NAMES_MAX, Hosts, names_of
 from coreto.projects.tap.meaning.words import says
@@ -22,6 +25,8 @@ from coreto.projects.tap.wire.dns import Lookup
 
 MISSING_SECONDS = 10.0
 """A container that has not started yet has no name either, so a name is missing only after this long."""
+ATTEMPT_SECONDS = 0.05
+"""The packets within this time are one attempt: a resolver asks for IPv4 and IPv6, and may ask several servers."""
 NAME_CHARACTERS_MAX = 253
 
 _IN_LOG = re.compile(
@@ -31,6 +36,21 @@ _IN_LOG = re.compile(
 """The error about an unknown host, as Node, Java, Go and others print it. One of the two groups is the name."""
 
 
+@dataclass(slots=True)
+class _Attempts:
+    """The attempts of one address to resolve one name."""
+
+    first: float
+    last: float
+    retries: int = 0
+    """How many in a row came within `RETRY_SECONDS` of the one before."""
+
+    def add(self, time: float) -> None:
+        if time - self.last >= ATTEMPT_SECONDS:
+            self.retries = self.retries + 1 if time - self.last < RETRY_SECONDS else 0
+            self.last = time
+
+
 class LookupWatcher:
     """Reports each failed lookup once per name and host."""
 
@@ -38,7 +58,7 @@ class LookupWatcher:
         self._findings = findings
         self._hosts = hosts
         self._resolved: set[str] = set()
-        self._first_asked_at: dict[tuple[str, str], float] = {}
+        self._attempts: dict[tuple[str, str], _Attempts] = {}
         self._failed: dict[str, dict[Host, str]] = {}
         """For the first label of each reported name: the hosts that asked, each with the shortest spelling that it
         used."""
@@ -56,18 +76,21 @@ class LookupWatcher:
         is_short = "." not in lookup.name
         asker = self._hosts.by_address(client_address)
         is_watched = self._hosts.is_live or (asker is not None and asker.is_named)
-        if not (is_watched or (is_short and says("role's host", label))):
+        if not (is_watched or is_short):
             return
         # A name server that cannot be reached gives no answer at all, so a repeated question must count too.
         is_unanswered = lookup.is_question and is_short and not self._hosts.is_live
-        if is_unanswered or lookup.failed:
-            if len(self._first_asked_at) < NAMES_MAX:
-                self._first_asked_at.setdefault((client_address, label), time)
-            since = self._first_asked_at.get((client_address, label), time)
-            if self._hosts.is_live:
-                self._report(self._hosts.at(client_address), lookup.name, since)
-            elif time - since >= MISSING_SECONDS:
-                self.add(self._asker_at(client_address), lookup.name, since)
+        if not (is_unanswered or lookup.failed):
+            return
+        attempts = self._attempts.get((client_address, label)) or _Attempts(time, time)
+        if len(self._attempts) < NAMES_MAX:
+            self._attempts[client_address, label] = attempts
+        attempts.add(time)
+        is_from_project = is_watched or attempts.retries >= RETRIES_MIN or says("role's host", label)
+        if self._hosts.is_live:
+            self._report(self._hosts.at(client_address), lookup.name, attempts.first)
+        elif is_from_project and time - attempts.first >= MISSING_SECONDS:
+            self.add(self._asker_at(client_address), lookup.name, attempts.first)
 
     def _asker_at(self, address: str) -> Host:
         return self._hosts.program_at(address) if self._hosts.is_shared(address) else self._hosts.at(address)
