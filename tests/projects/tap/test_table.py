@@ -1,5 +1,8 @@
 """The table of programs: each row agrees in a correct system, and a lasting difference becomes a finding."""
 
+import base64
+import json
+
 import msgpack
 import pytest
 
@@ -161,6 +164,23 @@ def test_restarted_server_that_never_catches_up_lacks_what_it_missed():
     summary = summary_of(group.start("s3").work(18))
     assert values(summary, "lacks") == {"s1": 0, "s2": 0, "s3": group.missed["s3"]}
     assert [(finding.code, finding.count) for finding in summary.findings] == [("not_copied", group.missed["s3"])]
+
+
+@pytest.mark.parametrize("is_base64", [False, True], ids=["JSON lines", "base64"])
+def test_snapshot_in_one_unreadable_text_makes_the_missing_messages_unknown(is_base64):
+    group = Group(requests_per_second=3).work(1).kill("s3").work(8)
+    group.mistakes.add("no catching up")
+    lines = "".join(json.dumps({"text": text}) + "\n" for text in group.texts)
+    state = base64.b64encode(lines.encode()).decode() if is_base64 else lines
+    group.start("s3").ask("s3", "s1", {"op": "sync"}, {"state": state})
+    summary = summary_of(group.work(18))
+    assert (values(summary, "lacks")["s3"], summary.findings) == (None, [])
+
+
+def test_long_chat_texts_hide_no_missing_messages():
+    group = Group(requests_per_second=3, text="bom dia " * 40).work(3).kill("s3").work(4)
+    group.mistakes.add("no catching up")
+    assert [finding.code for finding in summary_of(group.start("s3").work(18)).findings] == ["not_copied"]
 
 
 def test_missing_messages_stay_reported_when_a_slow_copy_lengthens_the_time_to_settle():

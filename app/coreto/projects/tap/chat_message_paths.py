@@ -33,6 +33,9 @@ DEPTH_MAX = 10
 """Texts are looked for down to this depth of nesting."""
 BINARY = "\0binary"
 """Stands for any binary value among the texts of a message."""
+LONG_TEXT = "\0long"
+LONG_TEXT_MIN = 100
+"""`LONG_TEXT` stands for any text of this many letters that is not JSON. Ids, hashes and reasons are shorter."""
 SEARCHED_MAX = 8
 """The latest posts whose text is also looked for inside a longer one, as in `ana: oi`."""
 PROMPT_SECONDS = 1.0
@@ -66,7 +69,7 @@ class Post:
     routes_by_server: dict[Host, set[str]] = field(default_factory=dict)
     """The routes on which each server has received it."""
     may_have_hidden_copies: bool = False
-    """Whether a server has since received binary data, in which a copy could not be recognised."""
+    """Whether a server has since received binary data or unreadable text, in which a copy could not be recognised."""
     arrival_count: int = 0
     """How many messages have brought it to a server, or to a socket that may be a server's, counting the request."""
     has_common_text: bool = False
@@ -104,6 +107,8 @@ class Posts:
             self._add(hop, self._meaning.channel(hop), text)
         # Some brokers make the copies themselves, in messages that have no known act.
         is_copy = act in ("post", "copy") or (not act and hop.sender.role != "client")
+        # A `sync` whose data cannot be read looks like a request for the time.
+        is_copy = is_copy or (act == "time" and not _text_counts(hop).keys().isdisjoint((LONG_TEXT, BINARY)))
         posts: tuple[str, ...] = ()
         if self._by_id and (is_request or is_copy):
             if hop.receiver.is_socket and hop.receiver.role in ("server", "unknown"):
@@ -223,9 +228,11 @@ class Posts:
         "oi" brings 2 and 3.
         """
         counts = _text_counts(hop)
-        if BINARY in counts or hop.format == "bytes":
-            self.note_hidden_copies()
         posted_texts = self._posted_texts(counts)
+        # A snapshot may be one text, in base64 or JSON lines. What is published on a channel is only a chat message.
+        is_unreadable = LONG_TEXT in counts and not posted_texts and self._meaning.act(hop) != "post"
+        if is_unreadable or BINARY in counts or hop.format == "bytes":
+            self.note_hidden_copies()
         is_snapshot = sum(posted_texts.values()) > 1
         for text, count in posted_texts.items():
             same_text = list(self._by_text[text]) if text else []
@@ -294,6 +301,8 @@ def _count_texts(value: object, key: str, depth: int, counts: dict[tuple[str, st
     if isinstance(value, str) and value.startswith(("{", "[")):
         with suppress(UndecodableError):
             value = FORMATS["json"].decode(value.encode("utf-8", "replace"))
+    if isinstance(value, str) and len(value) >= LONG_TEXT_MIN:
+        counts[key, LONG_TEXT] = 1
     if depth >= DEPTH_MAX:
         return
     if isinstance(value, dict):
