@@ -442,3 +442,24 @@ def test_refused_channel_stays_the_same_finding_while_other_servers_accept_it_in
     summary_of(group, events.append)
     found = [event for event in events if isinstance(event, Found) and event.finding == "keeps_refusing"]
     assert {event.on for event in found} == {True}
+
+
+@pytest.mark.parametrize(("reason", "codes"), [("not leader", []), ("no leader", ["keeps_refusing"])])
+def test_backup_may_send_its_clients_to_the_coordinator(reason, codes):
+    class WithReason(Group):
+        def _serve(self, server, fields):
+            reply = super()._serve(server, fields)
+            return reply | {"reason": reason} if reply.get("status") == "erro" else reply
+
+    group = WithReason(requests_per_second=3).work(3)
+    group.mistakes.add("s2 refuses")
+    assert [finding.code for finding in summary_of(group.work(14)).findings] == codes
+
+
+@pytest.mark.parametrize(("reason", "codes"), [("duplicate", []), ("disk full", ["keeps_refusing"])])
+def test_server_may_refuse_copies_that_it_already_has(reason, codes):
+    group = Group(requests_per_second=3).work(3)
+    for _second in range(14):
+        copy = {"op": "replicate", "room": "geral", "text": group.work(1).texts[-1]}
+        group.ask("s1", "s2", copy, {"status": "erro", "reason": reason})
+    assert [finding.code for finding in summary_of(group).findings] == codes

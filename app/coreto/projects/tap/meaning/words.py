@@ -86,6 +86,8 @@ _TRAFFIC_WORDS = {
         r"|(negad|recusad|rejeitad|proibid)[oa]|inexistente|unknown[ _]\w+|(?<=[ _])desconhecid[oa]"
         r"|(not|n[aã]o)( \w+)?[ _](found|allow|auth?ori|permit|exist|encontr|regist|cadastr|poss)\w*)(?![^\W_])"
     ),
+    "not the coordinator": r"(not|n[aã]o)[ _-]?((the|an?|sou|é|e|eh|o)[ _-])*(leader|l[ií]der|coord|prim[aá]r|master)",
+    "duplicate": r"dupli|already|repetid|j[aá][ _](exist|receb|aplic|tenho)",
     "negated error": r"(no|sem|without|nenhuma?|\b0)[ _](err|fail|falh)\w*",
     "negation": r"inv|neg|n[aã]o(?![a-z])|not(?![a-z])|^[45]\d\d$",
     "success": r"^ok|suc+ess|^2\d\d$",

@@ -12,7 +12,9 @@ from coreto.journal.table_events import Cell
 from coreto.projects.tap.chat_message_paths import Post, Reader
 from coreto.projects.tap.findings.listing import Case, Key
 from coreto.projects.tap.formats.payloads import WORD_MAX
+from coreto.projects.tap.meaning.content import content_of
 from coreto.projects.tap.meaning.reading import Meaning
+from coreto.projects.tap.meaning.words import says
 from coreto.projects.tap.message import Host, WireMessage
 from coreto.projects.tap.table.row import SETTLE_SECONDS, Comparison, TableRow
 
@@ -96,6 +98,8 @@ class RefusedRow(CountingRow):
         self.count(request.author, reply, is_odd=is_refused)
         if not (is_refused or self._streaks) or act not in (*_CLIENT_ACTS, *_SERVER_ACTS):
             return
+        if is_refused and _is_intended(reply, request, act):
+            return
         channel = self._meaning.channel(request) if act in _CLIENT_ACTS else ""
         key = reply.sender, act, channel
         if not is_refused:
@@ -135,6 +139,14 @@ class RefusedRow(CountingRow):
             return None
         fields = {"cause": "channel", "channel": channel[:WORD_MAX]}
         return Case(Key(self.code, (host, other)), streak.time, streak.message, fields)
+
+
+def _is_intended(refusal: WireMessage, request: WireMessage, act: str) -> bool:
+    """Whether a refusal gives a reason of a correct system: a backup takes no posts, and no server a copy twice."""
+    own_texts = set(content_of(refusal).texts).difference(content_of(request).texts)
+    if act == "copy":
+        return any(says("duplicate", text) for text in own_texts)
+    return act in _CLIENT_ACTS and any(says("not the coordinator", text) for text in own_texts)
 
 
 class ReceiptsRow(TableRow):
