@@ -406,3 +406,36 @@ def test_process_that_is_killed_in_mid_handshake_has_no_wrong_socket(watch):
     computer.kill("s3")
     watching.follow(group, 4)
     assert "wrong_socket" not in {event.finding for event in watching.of(Found)}
+
+
+def test_copy_from_an_unknown_socket_counts_for_the_equal_message_that_its_receiver_lacks(watch):
+    group = Group(requests_per_second=3).work(3)
+    for name in SERVERS:
+        group.unsubscribe(name, b"replica")
+    for server in ("s1", "s2"):
+        group.request("ana", server, op="publish", room="geral", text="bom dia")
+    for server, peer in (("s1", "s2"), ("s1", "s3"), ("s2", "s1"), ("s2", "s3")):
+        group.ask(server, peer, {"op": "replicate", "room": "geral", "text": "bom dia"}, {"status": "ok"})
+    for name in SERVERS:
+        group.subscribe(name, b"replica")
+    watching = watch(group.work(3)).follow(group, 0)
+    (lacks,) = (row.cells for row in watching.live.tap.summary().table.rows if row.name == "lacks")
+    assert {name: cell.value for name, cell in lacks.items()} == dict.fromkeys(SERVERS, 0)
+
+
+def test_copies_of_equal_messages_that_cross_at_the_proxy_leave_none_missing():
+    group = Group(requests_per_second=3).work(3)
+    publish = group.publish
+    group.publish = lambda *_arguments, **_fields: None
+    for server in ("s1", "s2"):
+        group.request("ana", server, op="publish", room="geral", text="bom dia")
+    group.publish = publish
+    copies = {name: group._pack(name, op="replicate", source=name, room="geral", text="bom dia") for name in SERVERS}
+    subscribers = {name: far for name, (_near, far), _topics in group._readers}
+    for name in ("s1", "s2"):
+        group._publishers[name][0].send(b"replica", copies[name])
+    for author, receiver in (("s2", "s1"), ("s1", "s2"), ("s1", "s1"), ("s2", "s2"), ("s1", "s3"), ("s2", "s3")):
+        subscribers[receiver].send(b"replica", copies[author])
+    table = tapped(group.work(3).wire, names=group.names).summary().table
+    (lacks,) = (row.cells for row in table.rows if row.name == "lacks")
+    assert {name: cell.value for name, cell in lacks.items()} == dict.fromkeys(SERVERS, 0)

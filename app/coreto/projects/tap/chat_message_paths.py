@@ -258,6 +258,10 @@ class Posts:
             not_yet_received = [
                 post for post in known_to_author if route not in post.routes_by_server.get(hop.receiver, ())
             ]
+            # Copies that are on their way together may arrive in any order, so first count those that are missing.
+            not_yet_received.sort(
+                key=lambda post: hop.time - post.time < PROMPT_SECONDS and hop.receiver not in post.routes_by_server
+            )
             yield from not_yet_received[-count:]
 
     def _posted_texts(self, counts: dict[str, int]) -> dict[str, int]:
