@@ -212,6 +212,15 @@ def test_claimants_that_hear_each_other_are_rivals_only_if_neither_turns_to_the_
     assert [finding.code for finding in summary_of(group.work(20)).findings] == codes
 
 
+def test_claimants_are_undecided_in_a_system_where_nobody_asks_for_the_time():
+    group = Group()
+    group.announce("s2")
+    group.coordinators = {name: name for name in group.coordinators}
+    summary = summary_of(group.work(20))
+    assert summary.findings == []
+    assert any("does not show whether s1 stepped down" in problem for problem in summary.problems)
+
+
 def test_omitted_channel_stays_reported_when_another_server_turns_out_to_list_one_too():
     group, events = Group().work(3), []
     group.channels["s1"].add("antiga")

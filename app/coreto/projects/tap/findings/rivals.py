@@ -4,7 +4,7 @@ coordinator (`two_coordinators`).
 A *claim* is a server announcing itself, and claims by two different servers form a *pair*. A pair alone is not a bug:
 servers that start in sequence may each announce themselves, with the earlier ones stepping down silently. A pair is
 reported only if the later claim never reached the earlier server, if the pair is *contested*, or if both work on for
-long without a sign that one follows the other.
+long without a sign that one follows the other, in a system whose servers were seen to ask for the time.
 
 In the bully algorithm, a server of higher rank answers a claim at once with its own. So a prompt second claim,
 an *objection*, just reverses the pair; ranks are not compared. The pair is contested if the earlier server claims again
@@ -75,6 +75,8 @@ class CoordinatorWatcher:
         elections."""
         self._last_coordinated_at: dict[Host | None, float] = {}
         """When each claimant last sent a message with which it may follow another server; None is any loose socket."""
+        self._was_time_asked = False
+        """Whether a server was seen to ask another for the time."""
 
     def merge_hosts(self, part: Host, host: Host) -> None:
         """Unless `part` is loose, it is a new run of `host`, whose earlier claim is void."""
@@ -91,12 +93,18 @@ class CoordinatorWatcher:
 
     def on_message(self, message: WireMessage) -> None:
         """Take a message from or to a claimant, or from a loose socket."""
+        self._was_time_asked = self._was_time_asked or self._asks_server_for_time(message)
         if self._pairs and message.origin is None and self._may_coordinate(message):
             self._last_coordinated_at[None if message.sender.is_socket else message.sender] = message.time
         if message.receiver in self.claims and (self._meaning.is_on_election_topic(message) or message.origin is None):
             self._last_heard_at[message.receiver, message.author] = message.time
         if self._pairs and message.origin is None and message.pattern in ("request", "reply"):
             self._check_for_step_down(message)
+
+    def _asks_server_for_time(self, message: WireMessage) -> bool:
+        if message.pattern != "request" or message.author.role == "client" or message.receiver.role == "reference":
+            return False
+        return self._meaning.act(message) == "time"
 
     def _may_coordinate(self, message: WireMessage) -> bool:
         """Whether a message asks for the time, or goes to other servers for a purpose that may depend on who
@@ -232,7 +240,9 @@ class CoordinatorWatcher:
 
     def _works_alone(self, pair: _ClaimPair, now: float) -> bool:
         """Whether the earlier claimant has long been serving clients, and neither claimant has turned to another
-        server. A follower would have asked its coordinator for the time by now."""
+        server. A follower would have asked its coordinator for the time by now, if servers do that at all."""
+        if not self._was_time_asked:
+            return False
         earlier, later = pair.earlier.sender, pair.later.sender
         if self._hosts.is_partial or not later.is_running or now - pair.later.time < ELECTION_SECONDS:
             return False
