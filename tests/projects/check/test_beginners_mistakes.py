@@ -134,7 +134,7 @@ MISTAKES = (
     Mistake("request-without-timestamp", "C3", 1, '"timestamp": time.time(), ', "", "missing 'timestamp'",
             "put 'timestamp' in the 'data' of this request"),
     Mistake("sub-on-publishers-port", "C9", 2, "5558", "5557", "5557", CONNECT + "SUB to port 5558 (proxy)"),
-    Mistake("sub-binds", "C9", 2, "sub.connect(", "sub.bind(", "already in use", NOT_BIND + CLIENT_PORTS),
+    Mistake("sub-binds", "C9", 2, "sub.connect(", "sub.bind(", "already in use", NOT_BIND + "SUB to port 5558 (proxy)"),
     Mistake("never-subscribes", "C9", 2, "sub.subscribe(topic.name)", "pass", "subscribed to: nothing",
             "after logging in, subscribe your SUB socket to exactly the user's name"),
     Mistake("listener-crashes", "C10", 2, "sub.recv_multipart()", "sub.recv_json()", "printed: json.decoder", ""),

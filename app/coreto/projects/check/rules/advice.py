@@ -40,7 +40,7 @@ def _own_ports(record: ProgramRecord) -> set[str]:
     return {port for action in record.actions("listening") for port in action.details.values()}
 
 
-def _binds(record: ProgramRecord, cause: str) -> bool:
+def binds_instead_of_connecting(record: ProgramRecord, cause: str = "") -> bool:
     """Whether the program was seen binding a port to which it should connect."""
     bound_ports = {action.details["port"] for action in record.actions("binding")}
     return bool(bound_ports & _own_ports(record) or _PORT_IN_USE.search(cause + record.output()))
@@ -69,7 +69,7 @@ def connection_advice(record: ProgramRecord, *roles: str, cause: str = "") -> st
             _("{socket} to port {port} ({role})", socket=sockets[role], port=action.details[role], role=role)
             for role in roles or action.details
         )
-        if _binds(record, cause):
+        if binds_instead_of_connecting(record, cause):
             return _("use connect, not bind, to reach the ports where Coreto listens: {places}", places=places)
         return _("connect to the ports where Coreto listens: {places}", places=places)
     return ""

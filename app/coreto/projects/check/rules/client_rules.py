@@ -27,6 +27,7 @@ from coreto.projects.check.rules.advice import (
     USE_ENCODER,
     USE_ENVELOPE,
     USE_MESSAGEPACK,
+    binds_instead_of_connecting,
     connection_advice,
     has_tried,
     with_tried_ports,
@@ -448,8 +449,9 @@ def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
     topics = record.topics()
     working = record.actions("working")[0]
     if not is_covered(name, topics):
-        # A client that thinks its login failed is right not to subscribe.
-        if complaint := COMPLAINT.search(record.output(logins[-1].time, working.time)):
+        # A client that thinks its login failed is right not to subscribe. A failed bind is no complaint about that.
+        complaint = COMPLAINT.search(record.output(logins[-1].time, working.time))
+        if complaint and not binds_instead_of_connecting(record):
             line = complaint.string[complaint.start() :].partition("\n")[0]
             raise NotSeenError(_("The client reported an error after logging in: {line}", line=printable(line, 100)))
         topic_list = ", ".join(map(repr, topics)) or _("nothing")
