@@ -201,7 +201,7 @@ function ElectionTab() {
     </div>
     <div class="card headline caption"><h1 aria-live="polite">${unbroken(sentenceOf(told))}</h1>
       ${story && html`<button aria-expanded=${showsEvents} onClick=${() => setShowsEvents(!showsEvents)}>${words.events}</button>`}
-      ${!page.isScript && html`<button onClick=${() => showBully([])}>Bully</button>`}
+      ${!page.isScript && html`<button class="to-bully" onClick=${() => showBully([])}>Bully</button>`}
       <${NextButton} begin=${words.begin} /></div>`;
 }
 
