@@ -137,7 +137,7 @@ def test_lesson_card_with_an_unexpected_outcome_can_be_retried_or_skipped(browse
         page.get_by_role("button", name="Run it").click()
         expect(surprise).to_contain_text("s4")
         skip_to(4)
-        press(page, "n")  # this card expects a refusal, but nobody was killed
+        page.get_by_role("button", name="Run it").click()  # this card expects a refusal, but nobody was killed
         expect(surprise).to_contain_text("The message got its ✓.")
         press(page, "PageUp")
         expect(surprise).to_contain_text("s4")
