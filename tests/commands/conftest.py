@@ -183,7 +183,7 @@ class FakeChat:
     def has_user(self, user):
         return user in self.users()
 
-    def withdraw(self, _user):
+    def withdraw(self, _user, **_options):
         self._ask()
         return False
 

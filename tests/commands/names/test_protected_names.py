@@ -246,6 +246,20 @@ def test_mistyped_name_is_withdrawn_when_its_owner_leaves_it(reachable, terminal
     assert not person.session.memory.codes.has_code("BiaSouza")
 
 
+@pytest.mark.parametrize(("next_name", "users"), [("Bia Souza", ["Bia Souza"]), ("caio", ["BiaSouza", "caio"])])
+def test_reader_of_a_second_channel_keeps_the_name_unless_it_blocks_its_correction(
+    reachable, terminal, cluster, next_name, users
+):
+    with connect(cluster, "10.0.0.2") as other:
+        other.create_channel("avisos")
+        person = terminal("BiaSouza", "10.0.0.1")
+        person.sees("Enter hides it")
+        answer(person, "/join avisos", "You are in avisos")
+        person.types(f"/login {next_name}\ryes\r")
+        person.sees(f"Write down the code for {next_name}")
+        assert other.protected_names() == users
+
+
 def test_piped_script_that_changes_names_can_write_to_its_first_one(cluster):
     with connect(cluster, "10.0.0.1") as chat:
         session = ChatSession(chat)

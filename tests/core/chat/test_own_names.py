@@ -83,14 +83,6 @@ def test_used_name_stays_protected(classroom, machine, service, data):
     assert classroom.send("users")["protected"] == ["zoe"]
 
 
-def test_reader_who_has_joined_a_second_channel_keeps_the_name(classroom):
-    classroom.send("channel", channel="avisos")
-    for channel in ("geral", "avisos"):
-        classroom.at(ANAS_MACHINE, "place", place=channel, joined=True, **ZOE)
-    assert not classroom.withdraws()
-    assert classroom.send("users")["protected"] == ["zoe"]
-
-
 def test_unprotected_name_is_withdrawn_only_by_its_only_user(classroom):
     for user in ("typo", "bot", "bot"):
         classroom.at(ANAS_MACHINE, "login", user=user)

@@ -486,7 +486,7 @@ def withdraw_lookalike(session: ChatSession, next_user: str) -> bool:
     user = session.user
     if not user or not session.opens_conversations or not Lookalikes([user]).of(next_user):
         return False
-    if not session.chat.withdraw(user):
+    if not session.chat.withdraw(user, is_misspelt=True):
         return False
     log_out_before_switch(session, next_user)
     session.chat.codes.forget(user)

@@ -6,13 +6,10 @@ withdraw the name. A name is *used*, for good, once:
 - it has written or received anything;
 - the teacher has made a decision about it;
 - it has logged in twice. The other login may be a program, a phone or a window, whose next message would be refused.
-
-A name also stays while it is in a second conversation: a login opens only one, so its user has chosen the other.
 """
 
 from __future__ import annotations
 
-from coreto.core.chat.channels import read_positions
 from coreto.core.chat.tables import Tables
 from coreto.core.chat.topics import find_user
 from coreto.wire.log import Command, SourcedCommand
@@ -38,10 +35,7 @@ def mark_used(tables: Tables, user: str) -> None:
 
 def may_withdraw(tables: Tables, command: Command) -> bool:
     topic = find_user(tables, command.user)
-    if topic is None or topic.last_seq or not _was_created_by(tables, command):
-        return False
-    positions = read_positions(tables, tables.scan("places", (command.user,), limit=READ_POSITIONS_PER_SCAN))
-    return sum(bool(position.joined) for position in positions.values()) <= 1
+    return topic is not None and topic.last_seq == 0 and _was_created_by(tables, command)
 
 
 def remove_user(tables: Tables, user: str) -> None:

@@ -115,7 +115,7 @@ def unprotect_name(tab: TabSession, request: OwnNameRequest) -> JsonObject:
 def withdraw_name(tab: TabSession, request: OwnNameRequest) -> JsonObject:
     if request.for_lookalike and not Lookalikes([request.user]).of(request.for_lookalike):
         return {"is_withdrawn": False}
-    return {"is_withdrawn": tab.chat.withdraw(request.user)}
+    return {"is_withdrawn": tab.chat.withdraw(request.user, is_misspelt=bool(request.for_lookalike))}
 
 
 def _ensure_channel(chat: NetworkChat, user: str, login_index: int) -> None:
