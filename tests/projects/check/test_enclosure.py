@@ -330,7 +330,7 @@ def test_submission_cannot_read_a_disk_that_is_mounted_in_mnt(tmp_path):
 
 def test_own_program_reads_and_writes_a_home_folder_that_has_a_mount_in_it(home):
     line = (
-        "echo new > ~/new && echo more >> ~/tool/lib/word && echo more >> ~/disks/usb/file"
+        "echo new > ~/new && echo more >> ~/grades.csv && echo more >> ~/tool/lib/word && echo more >> ~/disks/usb/file"
         " && echo $(cat ~/new ~/grades.csv ~/tool/lib/word ~/disks/usb/file)"
     )
     check = (
@@ -341,5 +341,6 @@ def test_own_program_reads_and_writes_a_home_folder_that_has_a_mount_in_it(home)
     script = f"{plant} && cat ~/disks/usb/file"
     in_own_mounts = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, "sh", sys.executable, "-c", check]
     ended = subprocess.run(in_own_mounts, capture_output=True, text=True, cwd=Path(__file__).parents[3], check=False)
-    assert ended.stdout.splitlines() == ["new secretfoundmore mounted more", "mounted"], ended.stderr
+    assert ended.stdout.splitlines() == ["new secretmore foundmore mounted more", "mounted"], ended.stderr
     assert ((home / "new").exists(), (home / "tool/lib/word").read_text()) == (False, "found")
+    assert (home / "grades.csv").read_text() == "secret"
