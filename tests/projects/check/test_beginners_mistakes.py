@@ -135,6 +135,8 @@ MISTAKES = (
             "put 'timestamp' in the 'data' of this request"),
     Mistake("sub-on-publishers-port", "C9", 2, "5558", "5557", "5557", CONNECT + "SUB to port 5558 (proxy)"),
     Mistake("sub-binds", "C9", 2, "sub.connect(", "sub.bind(", "already in use", NOT_BIND + "SUB to port 5558 (proxy)"),
+    Mistake("name-in-use", "C9", 2, "threading.Thread(target=listen, args=(proxy, topics), daemon=True).start()",
+            'print("Login failed: name already in use", flush=True)', "reported an error after logging in", ""),
     Mistake("never-subscribes", "C9", 2, "sub.subscribe(topic.name)", "pass", "subscribed to: nothing",
             "after logging in, subscribe your SUB socket to exactly the user's name"),
     Mistake("listener-crashes", "C10", 2, "sub.recv_multipart()", "sub.recv_json()", "printed: json.decoder", ""),

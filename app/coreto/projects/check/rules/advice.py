@@ -18,7 +18,7 @@ USE_MESSAGEPACK = N_("encode and decode every message with MessagePack")
 USE_ENCODER = N_("encode the whole map, once, with a MessagePack library (or with JSON, before part 3)")
 USE_ENVELOPE = N_("send a map with two keys: 'service', and 'data', which is a map with all the other fields")
 
-_PORT_IN_USE = re.compile(r"already in use|EADDRINUSE")
+_PORT_IN_USE = re.compile(r"(?i)address (is )?already in use|EADDRINUSE")
 _OUT_OF_TURN = re.compile(r"accomplished in current state|EFSM")
 _MISSING_MODULE = re.compile(r"No module named|Cannot find (module|package)")
 
