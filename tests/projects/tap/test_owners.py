@@ -8,13 +8,13 @@ import pytest
 
 from coreto.commands.tap_news import TapNews
 from coreto.journal.events import CaptureChanged, Found, HostSeen, Received, RoleEnded, RoleStarted, Sent
-from coreto.projects.tap import live
+from coreto.projects.tap import live, owners
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.final_names import with_final_names
 from coreto.projects.tap.formats.schema import Schema
 from coreto.projects.tap.hosts import LOOPBACK
 from coreto.projects.tap.live import LiveTap
-from coreto.projects.tap.message import UNOWNED
+from coreto.projects.tap.message import UNOWNED, Host, Link
 from coreto.projects.tap.processes import OpenSocket, Process, Processes
 from coreto.projects.tap.survey.sharing import SharedAddresses
 from coreto.projects.tap.wire.network import Flow
@@ -201,6 +201,20 @@ def test_server_with_many_sockets_that_is_on_its_own_list_of_peers_stays_one_pro
     group._open("s1", "SUB", "s1", "XPUB", 7002)
     watching = watch(group).follow(group, 3)
     assert (watching.programs(), watching.start_count) == (PROGRAMS, 1)
+
+
+def test_proxy_with_a_capture_socket_stays_one_program(watch):
+    group = Group(requests_per_second=6)
+    group._open("proxy", "PUSH", "reference", "PULL", 7001)
+    watching = watch(group).follow(group, 3)
+    assert (watching.programs(), watching.start_count) == (PROGRAMS, 1)
+
+
+@pytest.mark.parametrize(("sockets", "is_threaded"), [(["REP"], False), (["ROUTER", "REP"], True)])
+def test_backup_that_passes_writes_on_is_not_a_broker_beside_a_server(sockets, is_threaded):
+    host, client = Host("backup", HERE, role="broker"), Host("ana", HERE)
+    host.links = {Link(socket, True, 6000 + number, client, "REQ") for number, socket in enumerate(sockets)}
+    assert owners._has_several_roles(host) == is_threaded
 
 
 class DealerGroup(Group):

@@ -34,6 +34,8 @@ from coreto.projects.tap.wire.tcp import Stream
 
 LABEL_CHARACTERS_MAX = 24
 
+_PROXY_SOCKETS = ("XSUB", "XPUB", "PUB", "PUSH", "PAIR")
+"""A proxy's own sockets, and those to which it may send a copy of its traffic."""
 _SCRIPT = re.compile(r"[^-].*\.[a-z]{1,4}")
 Fields = list[tuple[str, object]]
 
@@ -302,9 +304,11 @@ def _has_several_roles(host: Host) -> bool:
     show that: a server may be on its own list of peers."""
     listening_types = {link.socket for link in host.links if link.listens}
     if {"XSUB", "XPUB"} <= listening_types:
-        return any(link.socket not in ("XSUB", "XPUB") for link in host.links)
+        return any(link.socket not in _PROXY_SOCKETS for link in host.links)
     if host.role == "broker":
-        return not listening_types.isdisjoint(("XSUB", "XPUB", "REP"))
+        # A backup that passes writes on to the primary looks like a broker too, but listens only with its REP.
+        has_broker_sockets = not listening_types.isdisjoint(("ROUTER", "DEALER"))
+        return has_broker_sockets and not listening_types.isdisjoint(("XSUB", "XPUB", "REP"))
     serves_own_broker = any(link.peer is host and link.listens and link.socket == "DEALER" for link in host.links)
     registers_with_itself = any(says("rank", word) for _key, word in host.first_words.get(host, ()))
     return serves_own_broker or registers_with_itself or host.reason == "several"
