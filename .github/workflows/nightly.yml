@@ -1,5 +1,5 @@
-# Runs the tests that CI leaves out, in parts of at most 20 minutes on two cores. Further jobs look for races and
-# consensus bugs under new seeds, and imitate Windows and macOS. A failure prints the command that repeats it.
+# Runs the tests that CI leaves out, in parts that each need under an hour on two cores. Further jobs look for races
+# and consensus bugs under new seeds, and imitate Windows and macOS. A failure prints the command that repeats it.
 name: nightly
 
 on:
