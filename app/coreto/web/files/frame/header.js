@@ -14,7 +14,7 @@ import { currentTab, offeredTabs } from "./walk.js";
 
 // All lengths are in rem.
 const TAB_PADDING = 0.7;
-const BESIDE_TABS = { min: 32, withName: 45 }; // for the mark, the verdict and the choices
+const BESIDE_TABS = { min: 32, withoutSentence: 28, withName: 45 }; // for the mark, the verdict and the choices
 
 export function toggleLarge() {
   document.documentElement.classList.toggle("large", !page.isLarge);
@@ -58,7 +58,8 @@ function Menu() {
 export function Header() {
   const { ref, width, rem } = useSize();
   const spare = offeredTabs().reduce((left, tab) => left - widthOf(tab.label(), 500) - TAB_PADDING, width / rem);
-  const isFolded = width > 0 && spare < BESIDE_TABS.min && !isPhone();
+  const needed = page.state.source.hasParts ? BESIDE_TABS.min : BESIDE_TABS.withoutSentence;
+  const isFolded = width > 0 && spare < needed && !isPhone();
   return html`<header class="top" ref=${ref}>
     <span class="brand row"><${Mark} /><b class=${spare < BESIDE_TABS.withName ? "unseen" : ""}>Coreto</b></span>
     <${isFolded ? Menu : Tabs} /><${Verdict} />${!isFolded && html`<${Choices} />`}
