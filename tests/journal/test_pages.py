@@ -1,5 +1,6 @@
 """The memory for the last messages."""
 
+import itertools
 import tracemalloc
 
 import msgspec
@@ -23,7 +24,7 @@ def numbers(pages):
 def filled(most, most_bytes, count, size):
     pages = MessageBuffer(most, most_bytes)
     for number in range(count):
-        pages.append(message(number, size))
+        pages.extend([message(number, size)])
     return pages
 
 
@@ -55,7 +56,7 @@ def test_trace_buffer_respects_its_byte_limit_when_messages_are_large(size):
 def test_trace_buffer_keeps_an_oversized_message_until_the_next_one_arrives():
     pages = filled(10, PAGE_BYTES, 1, 5 * PAGE_BYTES)
     assert numbers(pages) == [0]
-    pages.append(message(1))
+    pages.extend([message(1)])
     assert numbers(pages) == [1]
 
 
@@ -73,7 +74,7 @@ def test_latest_messages_of_a_period_are_found_although_they_arrived_out_of_orde
     times = list(range(200))
     times[20], times[150] = times[150], times[20]
     pages = MessageBuffer(MANY, MANY)
-    for time in times:
-        pages.append(msgspec.structs.replace(message(time, PAGE_BYTES // 10), time=float(time)))
+    for batch in itertools.batched(times, 4, strict=True):
+        pages.extend([msgspec.structs.replace(message(time, PAGE_BYTES // 10), time=float(time)) for time in batch])
     assert [one.first for one in pages.messages(until=155, count=30)] == list(range(126, 156))
     assert [one.first for one in pages.messages(since=18, until=22, count=30)] == list(range(18, 23))

@@ -219,7 +219,7 @@ def test_halted_server_stays_down_and_the_others_continue(monkeypatch):
         wait_until(lambda: said, "the halt is said")
         assert client.login("ana")["status"] == "sucesso"
         assert "coreto-s1" not in {thread.name for thread in role_threads()}
-        assert [event.detail for event in cluster.ring.events() if isinstance(event, RoleEnded)] == [""]
+        assert [event.detail for event in cluster.latest_events() if isinstance(event, RoleEnded)] == [""]
     assert len(said) == 1
     assert "stopped for good" in said[0]
     assert "invariant" in said[0]
@@ -231,7 +231,7 @@ def test_clock_jump_is_an_active_fault_until_it_is_corrected():
         control = ControlClient(cluster.folder.control)
         control.ask(Skew("s1", 5.0))
         wait_until(lambda: not any(role.faults for role in control.in_force().roles), "the clock is right again")
-        wait_until(lambda: any(isinstance(event, ClockCorrected) for event in cluster.ring.events()), "it is told")
+        wait_until(lambda: any(isinstance(event, ClockCorrected) for event in cluster.latest_events()), "it is told")
 
 
 def wait_for_round(events, after):

@@ -9,7 +9,8 @@ from msgspec.structs import replace
 
 from coreto.core.settings import Settings
 from coreto.faults.roles import Kill, Restart
-from coreto.journal.traffic_events import Received, Sent
+from coreto.journal.entry_lookup import events_about_entries
+from coreto.journal.traffic_events import Applied, Received, Sent
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.net.worker import Worker
 from coreto.views.picture.categories import heartbeat_positions
@@ -74,7 +75,7 @@ def test_roles_that_wait_for_a_dead_one_do_not_spin(killed):
 
 
 def recorded_heartbeats(cluster):
-    events = cluster.ring.events()
+    events = cluster.latest_events()
     return [events[place] for place in heartbeat_positions(events)]
 
 
@@ -98,6 +99,18 @@ def test_heartbeats_are_recorded_only_after_a_fault_or_on_request(reason):
         wait_until(
             lambda: wanted <= {(event.kind, type(event)) for event in recorded_heartbeats(cluster)}, "every heartbeat"
         )
+
+
+def test_messages_that_nobody_watches_still_reach_the_sink_and_show_every_server_applying_the_last_write():
+    seen = []
+    with running(replace(plan(), detailed=True, heartbeats=False, sink=seen.append)) as cluster:
+        with PlainClient(cluster.context, cluster.broker) as client:
+            indexes = [client.write("login", user=f"u{number}")["index"] for number in range(40)]
+
+        def appliers():
+            return {event.lane for event in events_about_entries(seen[:], indexes[-1:]) if isinstance(event, Applied)}
+
+        wait_until(lambda: appliers() == {"s1", "s2", "s3"}, "every server has reported the last entry")
 
 
 def test_restarted_server_records_its_heartbeats_like_the_others():

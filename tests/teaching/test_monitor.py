@@ -90,7 +90,7 @@ def test_write_at_the_port_of_a_follower_violates_no_rule_and_can_be_explained()
             for number in range(10):
                 index = client.login(f"u{number}")["index"]
         direct = f"{follower['name']} acknowledges the entry directly to the client, without the broker"
-        events = cluster.cluster.ring.events
+        events = cluster.cluster.latest_events
         wait_until(
             lambda: direct in [words for _event, words in why_order(events_about_entries(events(), [index]), index)[1]],
             direct,

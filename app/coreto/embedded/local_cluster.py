@@ -56,7 +56,7 @@ class LocalCluster:
         self.servers: dict[str, str] = dict(endpoints.servers)
         """The address of each server, by name."""
         self.data: Path = cluster.folder.path
-        self._ring = cluster.ring
+        self._latest_events = cluster.latest_events
 
     def client(self) -> Client:
         """Return a new client with the rights of an ordinary user. It is closed with the cluster at the latest."""
@@ -81,7 +81,7 @@ class LocalCluster:
     def events(self) -> list[Event]:
         """Return the latest events of the journal, for the functions that draw them. This also works after `close`."""
         self._thread.check_process()
-        return self._ring.events()
+        return self._latest_events()
 
     def close(self) -> None:
         """Close the cluster's clients, stop its roles, and delete its folder if that is temporary."""

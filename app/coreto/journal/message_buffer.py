@@ -8,7 +8,7 @@ import math
 import sys
 from array import array
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from operator import attrgetter
 
 import msgspec
@@ -20,14 +20,15 @@ PAGE_BYTES = 64 * 1024
 
 _time = attrgetter("time")
 _encode_into = msgspec.msgpack.Encoder().encode_into
-_decode = msgspec.msgpack.Decoder[AnyTraffic](AnyTraffic).decode
+_decode = msgspec.msgpack.Decoder[list[Traffic]](list[AnyTraffic]).decode
 
 
 class _Page:
     def __init__(self) -> None:
         self._encoded = bytearray()
         self._ends = array("L")
-        """The offset at which each message ends."""
+        """The offset at which each encoded list of messages ends."""
+        self.count = 0
         self.earliest = math.inf
         self.latest = -math.inf
         """The times of its messages, which arrive only roughly in order."""
@@ -36,16 +37,13 @@ class _Page:
     def size(self) -> int:
         return len(self._encoded)
 
-    @property
-    def count(self) -> int:
-        return len(self._ends)
-
-    def write(self, message: Traffic) -> int:
+    def write(self, messages: Sequence[Traffic]) -> int:
         previous_size = len(self._encoded)
-        _encode_into(message, self._encoded, -1)
+        _encode_into(messages, self._encoded, -1)
         self._ends.append(len(self._encoded))
-        self.earliest = min(self.earliest, message.time)
-        self.latest = max(self.latest, message.time)
+        self.count += len(messages)
+        self.earliest = min(self.earliest, *map(_time, messages))
+        self.latest = max(self.latest, *map(_time, messages))
         return len(self._encoded) - previous_size
 
     def complete(self) -> None:
@@ -55,7 +53,7 @@ class _Page:
     def messages(self) -> Iterator[Traffic]:
         begin = 0
         for end in self._ends:
-            yield _decode(self._encoded[begin:end])
+            yield from _decode(self._encoded[begin:end])
             begin = end
 
 
@@ -69,13 +67,13 @@ class MessageBuffer:
         self._count = 0
         self._bytes = 0
 
-    def append(self, message: Traffic) -> None:
-        """Add a message. If a limit is exceeded, drop the oldest pages."""
+    def extend(self, messages: Sequence[Traffic]) -> None:
+        """Add one or more messages. If a limit is exceeded, drop the oldest pages."""
         if self._pages[-1].size >= PAGE_BYTES:
             self._pages[-1].complete()
             self._pages.append(_Page())
-        self._bytes += self._pages[-1].write(message)
-        self._count += 1
+        self._bytes += self._pages[-1].write(messages)
+        self._count += len(messages)
         while len(self._pages) > 1 and self._has_too_many():
             oldest = self._pages.popleft()
             self._bytes -= oldest.size

@@ -32,10 +32,11 @@ class MachineTime:
 
     def now(self) -> tuple[float, float]:
         """Return the monotonic time and the Unix time."""
+        # In this order, an interruption between the two readings cannot look like a jump forward.
+        rough_wall = time.time()
         now = time.monotonic()
-        wall = wall_time(now)
-        if wall is not None and wall - now > self._unix_offset + SLEPT_FROM:
-            self._unix_offset = wall - now
+        if rough_wall - now > self._unix_offset + SLEPT_FROM and (wall := wall_time(now)) is not None:
+            self._unix_offset = max(self._unix_offset, wall - now)
         return now, self._unix_offset + now
 
 

@@ -6,7 +6,7 @@ import math
 import sys
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from coreto.journal.event import Event
 from coreto.journal.events import ClockCorrected, FaultChanged, RoleChanged, RoleEnded
@@ -79,13 +79,21 @@ class EventRing:
 
     def record(self, event: Event) -> None:
         """Add an event. If its group is full, drop the oldest events of that group."""
-        if not isinstance(event, Traffic):
-            self._state_events.add(event)
-        elif isinstance(event, Message) and event.kind in _RARE_MESSAGES:
-            self._rare_messages.add(event)
-        else:
+        self.record_all((event,))
+
+    def record_all(self, events: Iterable[Event]) -> None:
+        """Add several events, which is much faster than one by one."""
+        traffic = []
+        for event in events:
+            if not isinstance(event, Traffic):
+                self._state_events.add(event)
+            elif isinstance(event, Message) and event.kind in _RARE_MESSAGES:
+                self._rare_messages.add(event)
+            else:
+                traffic.append(event)
+        if traffic:
             with self._lock:
-                self._traffic.append(event)
+                self._traffic.extend(traffic)
 
     def state_events(self, count_of_each_kind: int = EVENTS_OF_A_KIND_MAX) -> list[Event]:
         """Return the events that are not about messages or applied log entries, ordered by time."""

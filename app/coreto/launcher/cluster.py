@@ -103,13 +103,13 @@ class Cluster:
         else:
             self.folder = DataFolder(description.data)
         self.context = make_context()
-        self.ring = EventRing()
-        """The latest events."""
+        ring = EventRing()
         self._page = outputs.page
         # A local server *rests* (isn't run) once its vote has moved to another machine.
         self._resting_servers = RestingServers(self.context)
-        sink = fan_out(outputs.watch(outputs.sink, self.ring, self.folder.path), self._resting_servers.on_event)
-        self._events = ClusterEvents(self.ring, sink, outputs.notify)
+        sink = fan_out(outputs.watch(outputs.sink, ring, self.folder.path), self._resting_servers.on_event)
+        self._events = ClusterEvents(ring, sink, outputs.notify)
+        self.latest_events = self._events.latest
         self._control = ControlWorker(
             self.context,
             self.folder.control,
@@ -205,6 +205,7 @@ class Cluster:
         self.bots.close()
         self._other_machines.stop()
         all_roles_stopped = self._supervisor.stop()
+        self._events.flush()
         if self._stream is not None:
             self._stream.close()
         self._control.join()  # it may have been waiting for a role that has just stopped
@@ -353,6 +354,7 @@ class Cluster:
         """Run the periodic checks: whether the IP address has changed, another machine has taken over, or a local
         server has lost its vote and should be stopped."""
         self._supervisor.publish()
+        self._events.flush()
         if now >= self._next_trim_at:
             self._next_trim_at = now + TRIM_SECONDS
             give_memory_back()

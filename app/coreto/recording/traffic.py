@@ -50,6 +50,7 @@ LINKS_MAX = 256
 """Maximum connections of the broker whose servers are remembered."""
 NAMES_MAX = 256
 """Maximum servers whose names are remembered."""
+_SERVERS_TOPIC = SERVERS_TOPIC.encode()
 
 
 class _Traffic:
@@ -57,9 +58,6 @@ class _Traffic:
         self._role = role
         self._recorder = recorder
         self._heartbeats = recorder.heartbeats
-
-    def _received(self, peer: str, kind: str, message: str, stamp: int = 0, **fields: Any) -> None:  # noqa: ANN401
-        self._recorder.note(Received(role=self._role, peer=peer, kind=kind, message=message, stamp=stamp, **fields))
 
     def _sent(self, peer: str, kind: str, message: str, stamp: int = 0, **fields: Any) -> None:  # noqa: ANN401
         self._recorder.note(Sent(role=self._role, peer=peer, kind=kind, message=message, stamp=stamp, **fields))
@@ -123,6 +121,9 @@ class BrokerTraffic(_Traffic):
             self._sent(CLIENTS, "replies", "", items=tuple(self._replies), count=len(self._replies))
             self._replies = []
 
+    def _received(self, peer: str, kind: str, message: str, stamp: int = 0, **fields: Any) -> None:  # noqa: ANN401
+        self._recorder.note(Received(role="broker", peer=peer, kind=kind, message=message, stamp=stamp, **fields))
+
 
 class ServerTraffic(_Traffic):
     """Records the messages that a server sends and receives."""
@@ -136,8 +137,8 @@ class ServerTraffic(_Traffic):
         """The names that servers have sent, by replica id."""
         self._latest_ack: dict[tuple[str, str], tuple[Epoch, int]] = {}
         """What the latest ack has confirmed, by the replica ids of its sender and its receiver."""
-        # Let the node also report its applied entries, its log and its timers, and apply entries without delay.
-        node.replica.reports.is_detailed = node.replica.reports.is_watched = True
+        # Let the node also report its applied entries, its log and its timers.
+        node.replica.reports.is_detailed = True
 
     # Input; called after the node has handled the message.
 
@@ -207,19 +208,18 @@ class ServerTraffic(_Traffic):
 
     def performed(self, effect: Effect) -> None:
         """Record an effect before the driver performs it. Messages to servers go through `to_peer`, with their size."""
-        match effect:
-            case SendBroker(message):
-                self.to_broker(message)
-            case AppendStream():
-                self.to_stream(effect)
-            case Publish():
-                self.published(effect)
-            case ReplyTo(_route, body):
-                self.to_direct_client(body)
-            case AskReference(request, clock, _timestamp):
-                self.to_reference(request, clock)
-            case Connect(replica, name, _address):
-                self.remember_name(replica, name)
+        if type(effect) is Publish:  # several times as fast as `match`
+            self.published(effect)
+        elif type(effect) is SendBroker:
+            self.to_broker(effect.message)
+        elif type(effect) is ReplyTo:
+            self.to_direct_client(effect.body)
+        elif type(effect) is AskReference:
+            self.to_reference(effect.request, effect.clock)
+        elif type(effect) is AppendStream:
+            self.to_stream(effect)
+        elif type(effect) is Connect:
+            self.remember_name(effect.replica, effect.name)
 
     def to_peer(self, replica: str, message: PeerMessage, size: int) -> None:
         """Record a message to a server, and its size in bytes."""
@@ -274,9 +274,7 @@ class ServerTraffic(_Traffic):
     def published(self, effect: Publish) -> None:
         """Count a publication; `report_publications` reports the total. A message that announces the coordinator is
         recorded immediately."""
-        announcement = (
-            read_announcement([effect.topic, effect.body]) if effect.topic == SERVERS_TOPIC.encode() else None
-        )
+        announcement = read_announcement([effect.topic, effect.body]) if effect.topic == _SERVERS_TOPIC else None
         if announcement is None:
             self._published += 1
         else:
@@ -311,7 +309,9 @@ class ServerTraffic(_Traffic):
         # Record the Lamport clock right after the receipt: the node has advanced it since, for the messages that it
         # sent in reply. With 0, the recorder fills in the current value.
         clock = 0 if fields.get("ignored") else self._node.lamport.value_at_last_receive
-        super()._received(peer, kind, message, stamp, clock=clock, **fields)
+        self._recorder.note(
+            Received(role="server", peer=peer, kind=kind, message=message, stamp=stamp, clock=clock, **fields)
+        )
 
 
 EntryRange = tuple[int, int, int]
@@ -351,9 +351,9 @@ def items_of(message: BackendMessage) -> tuple[Item, ...]:
     """Return the requests or replies in a message between broker and server."""
     match message:
         case Work(items=work):
-            return tuple(Item(str(item.number), item.incoming.service) for item in work)
+            return tuple([Item(str(item.number), item.incoming.service) for item in work])
         case Answers(items=answers):
-            return tuple(Item(str(item.number), item.code, 0, item.index) for item in answers)
+            return tuple([Item(str(item.number), item.code, 0, item.index) for item in answers])
         case _:
             return ()
 

@@ -188,6 +188,8 @@ class Serving:
         now = time.monotonic()
         # The node extends its timers if this process was suspended since the previous turn.
         node.wake(now, wall_time(now))
+        if self._traffic:  # a prompt that is merely open watches nothing: it asks for the events later
+            node.replica.reports.is_watched = self._recorder.heartbeats.records_received
         if has_rare_input:
             for replica in sockets.peers.read_disconnects(ready):
                 node.on_disconnected(replica, now)

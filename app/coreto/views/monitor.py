@@ -1,6 +1,6 @@
 """The monitor: checks the events of a running cluster against invariants.
 
-Each rule is a class that sees every journal event, remembers what it needs, and yields a `Violated` event when its
+Each rule is a class that sees the journal's events, remembers what it needs, and yields a `Violated` event when its
 invariant is broken.
 """
 
@@ -9,7 +9,8 @@ import threading
 from array import array
 from collections import deque
 from collections.abc import Callable, Collection, Iterator
-from typing import Protocol
+from functools import cache
+from typing import ClassVar, Protocol
 
 import msgspec
 
@@ -34,7 +35,7 @@ from coreto.journal.events import (
     TablesDiscarded,
     Violated,
 )
-from coreto.journal.traffic_events import CLIENTS
+from coreto.journal.traffic_events import CLIENTS, Traffic
 from coreto.texts import N_
 
 REPORTED_MAX = 10
@@ -63,7 +64,10 @@ SENTENCES = {
 
 
 class Invariant(Protocol):
-    """A rule that the monitor checks against every journal event."""
+    """A rule that the monitor checks against the journal's events."""
+
+    traffic: ClassVar[tuple[type[Traffic], ...]]
+    """The kinds of `Traffic` that the rule needs. It gets all other events, but these are too many to offer in vain."""
 
     def check(self, event: Event) -> Iterator[Violated]:
         """Check an event, and yield the violations that it reveals."""
@@ -83,15 +87,24 @@ class Monitor:
             OrderRule(),
             OffsetRule(),
         )
+        self._rules_for = cache(self._find_rules)
         self._violation_counts: dict[str, int] = {}
 
     def record(self, event: Event) -> None:
         """Check one event; may be called from any thread."""
+        to_report = []
         with self._lock:
-            violations = [violation for rule in self._rules for violation in rule.check(event)]
-            to_report = [violation for violation in violations if self._count_within_limit(violation.rule)]
+            for rule in self._rules_for(type(event)):
+                for violation in rule.check(event):
+                    if self._count_within_limit(violation.rule):
+                        to_report.append(violation)
         for violation in to_report:
             self._alarm(msgspec.structs.replace(violation, lane="monitor", time=event.time))
+
+    def _find_rules(self, kind: type[Event]) -> tuple[Invariant, ...]:
+        if not issubclass(kind, Traffic):
+            return self._rules
+        return tuple(rule for rule in self._rules if issubclass(kind, rule.traffic))
 
     def _count_within_limit(self, rule: str) -> bool:
         """Count one violation of a rule, and return whether it may still be reported."""
@@ -141,6 +154,8 @@ def _may_be_external(event: Received) -> bool:
 class LamportRule:
     """After a message is received, the receiver's Lamport clock is at least the message's Lamport timestamp."""
 
+    traffic: ClassVar[tuple[type[Traffic], ...]] = (Received,)
+
     def check(self, event: Event) -> Iterator[Violated]:
         if not isinstance(event, Received) or event.ignored or _may_be_external(event):
             return
@@ -152,6 +167,8 @@ class LamportRule:
 class MonotonicClockRule:
     """While a role is running, its Lamport clock never decreases."""
 
+    traffic: ClassVar[tuple[type[Traffic], ...]] = (Traffic,)
+
     def __init__(self) -> None:
         self._latest_events: dict[str, Event] = {}
         """The latest event of each lane."""
@@ -161,12 +178,14 @@ class MonotonicClockRule:
             return
         previous = self._latest_events.get(event.lane)
         self._latest_events[event.lane] = event
-        if previous is not None and incarnation_of(previous) == incarnation_of(event) and event.clock < previous.clock:
+        if previous is not None and event.clock < previous.clock and incarnation_of(previous) == incarnation_of(event):
             yield make_violation("rising", event, event.id, [event.lane], event.clock, previous.clock)
 
 
 class EpochRule:
     """An epoch has at most one coordinator."""
+
+    traffic: ClassVar[tuple[type[Traffic], ...]] = ()
 
     def __init__(self) -> None:
         self._coordinators: dict[_Epoch, str] = {}
@@ -196,6 +215,8 @@ class AcknowledgedRule:
 
     Events of different roles may arrive out of order, so epochs and Lamport clocks decide which came first.
     """
+
+    traffic: ClassVar[tuple[type[Traffic], ...]] = (Sent,)
 
     def __init__(self) -> None:
         self._acknowledgements: deque[_Acknowledgement] = deque(maxlen=ACKNOWLEDGEMENTS_MAX)
@@ -267,6 +288,8 @@ def _is_earlier(acknowledgement: _Acknowledgement, clock: int, epoch: _Epoch) ->
 class OrderRule:
     """After applying the same log entry, all servers have the same state hash."""
 
+    traffic: ClassVar[tuple[type[Traffic], ...]] = (Applied,)
+
     def __init__(self) -> None:
         self._digests = Digests()
 
@@ -300,6 +323,8 @@ class OffsetRule:
     - ignored (in `_changed_at`), if it was set or jumped. The first round that ends afterwards may have read it before
       the change, so only the second round gives it a bound again.
     """
+
+    traffic: ClassVar[tuple[type[Traffic], ...]] = ()
 
     def __init__(self) -> None:
         self._rounds: dict[tuple[str, int], _FinishedRound] = {}

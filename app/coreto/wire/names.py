@@ -149,6 +149,8 @@ def mentions(text: str, user: str) -> bool:
 def printable(value: object, limit: int = NAME_CHARACTERS) -> str:
     """Return any value as a short printable string, for an error message."""
     text = value if isinstance(value, str) else repr(value)
+    if len(text) <= limit and text.isprintable():  # hot path: the journal asks this of every request's service
+        return text
     safe = "".join(character if character.isprintable() else "?" for character in text[: limit + 1])
     return safe if len(safe) <= limit else safe[:limit] + "…"
 

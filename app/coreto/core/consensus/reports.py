@@ -34,10 +34,11 @@ class Reports:
         self._log = context.log
         self._outbox = context.outbox
         self.is_detailed = False
-        """Whether to report every applied entry. `recording.traffic` sets this and `is_watched`."""
+        """Whether to report every applied entry. `recording.traffic` sets this."""
         self.is_watched = False
         """Whether somebody may be watching the events live. A busy follower usually applies entries a few milliseconds
-        late, to save work. While it is watched, it applies them at once."""
+        late, to save work. While it is watched, it applies them at once. The real driver sets this; the simulator
+        doesn't, because a seed must give the same run with and without a journal."""
         self._acknowledged_epoch = EPOCH_ZERO
         """The latest epoch for which `acknowledged` reported a write."""
         self._first_acknowledged: FirstAcknowledged | None = None

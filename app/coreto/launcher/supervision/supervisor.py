@@ -24,6 +24,7 @@ from coreto.faults.fault import ControlRequest
 from coreto.faults.roles import Pause, Resume
 from coreto.journal.events import ClockRound, Event, Halted, RoleEnded, RoleStarted
 from coreto.journal.heartbeat_window import WATCH_SECONDS, HeartbeatWindow
+from coreto.journal.traffic_events import Traffic
 from coreto.launcher.admin.injector import FaultInjector
 from coreto.launcher.config.cluster_roles import role_configs
 from coreto.launcher.config.description import ClusterDescription
@@ -213,6 +214,9 @@ class Supervisor:
     def on_event(self, event: Event) -> None:
         """Record a role's event. If it shows that the coordinator corrected some clocks, clear those servers' /skew
         faults."""
+        if isinstance(event, Traffic) and not self._heartbeats.seconds_left:  # nobody watches the messages live
+            self._events.record_soon(event)
+            return
         # A round of the Berkeley algorithm. A clock has an `adjustment` if the coordinator sent it a correction.
         if isinstance(event, ClockRound) and event.agreed:
             corrected_names = [clock.name for clock in event.clocks if clock.adjustment is not None]

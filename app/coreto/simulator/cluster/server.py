@@ -218,8 +218,6 @@ class Server(VirtualRole):
     def _attach(self, node: Node) -> None:
         self.node = node
         self._traffic = None if self._recorder is None else ServerTraffic(node, self._recorder)
-        # A watched follower applies entries sooner, and a seed must give the same run with and without a journal.
-        node.replica.reports.is_watched = False
         self._checkers.started(node)
         if self._cluster.profile.is_streamed:
             self._inputs.append(StreamChanged())
