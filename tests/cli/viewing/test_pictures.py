@@ -151,6 +151,11 @@ def test_export_of_a_damaged_journal_says_so_inside_the_file(run, tmp_path, word
     cut.write_bytes((PICTURES / "kill-3.jsonl").read_bytes()[:-20])
     mark = "Incomplete: " if kind == "page" else "later events are missing"
     assert mark in run("export", kind, str(cut), *flags)[1]
+    passed_on = tmp_path / "passed-on.jsonl"
+    passed_on.write_text(run("export", "lines", str(cut))[1], "utf-8")
+    _status, out, err = run("export", kind, str(passed_on), *flags)
+    assert mark in out
+    assert "was cut off" in err
     assert mark not in run("export", kind, KILL, *flags)[1]
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.cli.working_line import WorkingLine
 from coreto.journal.event import Event
-from coreto.journal.file import REPLAY, Header, JournalError, JournalReader, open_journal
+from coreto.journal.file import EXPORTED_INCOMPLETE, REPLAY, Header, JournalError, JournalReader, open_journal
 from coreto.journal.leftovers import is_owner_visible
 from coreto.texts import _
 
@@ -87,7 +87,7 @@ def _damage_sentence(error: JournalError) -> str:
 def _cut_off_sentence(path: Path, header: Header) -> str:
     if not header.is_cut_off:
         return ""
-    if is_owner_visible(header.unfinished):
+    if header.unfinished == EXPORTED_INCOMPLETE or is_owner_visible(header.unfinished):
         return _("The journal {file} was cut off: it lacks the last events.", file=path)
     return _(
         "The journal {file} is unfinished: its program was interrupted, or may still be running elsewhere.", file=path
