@@ -29,6 +29,8 @@ from coreto.wire.envelope import write_request
 from scripts.measuring.flood import CHANNEL, USER, Flood, prepare
 from scripts.measuring.steps import cpu_seconds, peak_mib
 from scripts.measuring.terminal import WATCH_SECONDS, Usage, terminal
+from tests.projects.tap.group import Group
+from tests.support.captures import pcap
 from tests.support.cluster import Cluster
 from tests.support.pages import ShownCluster
 from tests.support.waiting import wait_until
@@ -43,6 +45,9 @@ OPEN_REQUESTS = 10
 SCHOOL_OPEN_REQUESTS = 500
 MESSAGES_PER_NAME = 33
 """The school has a user and a channel for every this many messages."""
+SECONDS_OF_PHASE_MIN = 10
+"""The tap needs this long to see that a server is down."""
+SOLUTION = Path(__file__).parents[3] / "docs/exercises/lamport.py"
 CALLS = 3
 """A call's time is the mean of this many. They may go to different servers, each with its own cache."""
 
@@ -50,11 +55,11 @@ type Request = tuple[str, dict[str, object]]
 
 
 class Job(NamedTuple):
-    """A command line or a call's name, how much it may slow down, and whether its input is past a limit."""
+    """A command line or a call's name, how much it may slow down, and whether it must exit with a failure."""
 
     words: str
     growth_max: int
-    must_refuse: bool = False
+    must_fail: bool = False
 
 
 AT_THE_PROMPT = (
@@ -80,11 +85,20 @@ IN_THE_SHELL = (
     Job("restore saved --new-cluster --data restored", LINEAR),
     Job("erase agulha --yes --data data", LINEAR),
     Job("play script.txt --to-the-end", LINEAR),
-    Job("play huge.txt --to-the-end", FIXED, must_refuse=True),
-    Job("learn huge.md", FIXED, must_refuse=True),
-    Job("scenario check huge.toml", FIXED, must_refuse=True),
-    Job("simulate huge.py", FIXED, must_refuse=True),
-    Job("plot huge.jsonl", FIXED, must_refuse=True),
+    Job("export lines cut.jsonl --output cut-lines.jsonl", LINEAR),
+    Job("tap group.pcap --journal group.jsonl", LINEAR),
+    Job("export report group.jsonl --output report.md", LINEAR),
+    Job("diagram --around kill group.jsonl", LINEAR),
+    Job("plot --only clocks group.jsonl", LINEAR),
+    Job("learn project --in python,javascript,go,java", FIXED),
+    Job("learn kafka-log", FIXED),
+    Job("simulate kafka_log_node.py --data data", FIXED, must_fail=True),
+    Job("simulate class --seeds 0-1 --csv grades.csv", LINEAR),
+    Job("play huge.txt --to-the-end", FIXED, must_fail=True),
+    Job("learn huge.md", FIXED, must_fail=True),
+    Job("scenario check huge.toml", FIXED, must_fail=True),
+    Job("simulate huge.py", FIXED, must_fail=True),
+    Job("plot huge.jsonl", FIXED, must_fail=True),
 )
 
 
@@ -107,7 +121,7 @@ def main() -> int:
 
 def broken_rules(job: Job, small: Usage, large: Usage) -> Iterator[str]:
     for status in {small.status, large.status}:
-        if bool(status) != job.must_refuse:
+        if bool(status) != job.must_fail:
             yield f"exit status {status}"
     if large.cpu > job.growth_max * small.cpu + NOISE_SECONDS:
         yield f"over {job.growth_max} times as slow"
@@ -127,6 +141,7 @@ def survey(messages: int) -> Iterator[tuple[Job, Usage]]:
                 usage = at_the_prompt(job.words)
                 yield job, usage._replace(cpu=usage.cpu + cpu_seconds(cluster.pid) - cluster_before)
         write_inputs(messages)
+        write_group_inputs(messages)
         for job in IN_THE_SHELL:
             yield job, run(job.words.split())
         yield from survey_school(Path(folder), 2 * messages)
@@ -215,12 +230,25 @@ def fill(cluster: Cluster, messages: int) -> None:
 
 
 def write_inputs(messages: int) -> None:
-    """Write a protocol script, and files that are too large. The zeros in those take no room on the disk."""
+    """Write a protocol script, a damaged journal, and files that are too large, whose zeros take no room on disk."""
+    Path("cut.jsonl").write_bytes(Path("run.jsonl").read_bytes()[:-20])
     opening = "stage 3 broker\nrun 1\nlogin ana\nchannel ana geral\nrun 1\n"
     Path("script.txt").write_text(opening + "publish ana geral oi\nrun 0.05\n" * (messages // 100), "utf-8")
     for suffix in ("txt", "md", "toml", "py", "jsonl"):
         with Path(f"huge.{suffix}").open("wb") as file:
             file.truncate(messages << 22)
+
+
+def write_group_inputs(messages: int) -> None:
+    """Write a group's capture with a kill and a restart, and a class's solutions, each in two files."""
+    seconds = max(SECONDS_OF_PHASE_MIN, messages // 100)
+    group = Group().work(seconds).kill("s1").work(seconds).start("s1").work(seconds)
+    Path("group.pcap").write_bytes(pcap(group.wire.packets))
+    for student in range(max(2, messages // 500)):
+        folder = Path("class", f"aluno{student}")
+        folder.mkdir(parents=True)
+        (folder / "lamport.py").write_text(f"import student\n{SOLUTION.read_text('utf-8')}", "utf-8")
+        (folder / "student.py").write_text(f"NUMBER = {student}\n", "utf-8")
 
 
 def at_the_prompt(line: str) -> Usage:
