@@ -11,6 +11,7 @@ from coreto.exercises.catalogue import EXERCISES, LAB_NAMES
 from coreto.exercises.tasks.labs import lab_title
 from coreto.simulator.puzzles.reading import puzzles
 from coreto.simulator.scripts.player import read_lessons
+from coreto.teaching.lesson import Lesson
 from coreto.teaching.lesson_file import lessons
 from coreto.teaching.manual import documents
 from coreto.teaching.scenarios.reading import built_in
@@ -37,6 +38,19 @@ class Step(NamedTuple):
     """The heading under which the step is listed; usually the title of its lesson."""
 
 
+def main_steps(language: str) -> list[Step]:
+    """Return only the tour and the lessons, without reading every scenario, script and puzzle."""
+    return [_tour(), *map(_lesson_step, lessons(documents(), language))]
+
+
+def _tour() -> Step:
+    return Step("tour", "tour", _("Everything in three minutes"), _("First look"))
+
+
+def _lesson_step(lesson: Lesson) -> Step:
+    return Step("lesson", lesson.name, lesson.title, lesson.title)
+
+
 def steps(language: str) -> list[Step]:
     """Return the path. The headings are in the active language."""
     unassigned_steps: dict[str, Step] = {}
@@ -48,9 +62,9 @@ def steps(language: str) -> list[Step]:
             unassigned_steps[script.name] = Step(
                 "script", script.name, script.title.in_language(language), _("Going further")
             )
-    path = [Step("tour", "tour", _("Everything in three minutes"), _("First look"))]
+    path = [_tour()]
     for lesson in lessons(documents(), language):
-        path.append(Step("lesson", lesson.name, lesson.title, lesson.title))
+        path.append(_lesson_step(lesson))
         for puzzle in puzzles().values():
             if puzzle.lesson == lesson.name:
                 path.append(Step("puzzle", puzzle.name, puzzle.title.in_language(language), lesson.title))

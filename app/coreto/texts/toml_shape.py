@@ -10,7 +10,7 @@ It understands `msgspec.Struct`, `str`, `int`, `float`, `bool`, `Any`, `Literal`
 import difflib
 import typing
 from collections.abc import Iterator, Sequence
-from functools import reduce
+from functools import cache, reduce
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal
 
@@ -77,7 +77,7 @@ def with_exact_choices(value: object, expected_type: TypeHint) -> object:
     if origin is not None and isinstance(value, list):
         return [with_exact_choices(part, arguments[0]) for part in value]
     if _is_struct(expected_type) and isinstance(value, dict):
-        types = {field.encode_name: field.type for field in msgspec.structs.fields(expected_type)}
+        types = {name: field.type for name, field in _fields_of(expected_type).items()}
         return {name: with_exact_choices(part, types.get(name)) for name, part in value.items()}
     return value
 
@@ -96,6 +96,11 @@ def closest(word: str, valid_words: Sequence[str]) -> str:
     return by_casefold[matches[0]] if matches else ""
 
 
+@cache  # msgspec evaluates the annotations at each call, and a file has many tables of one type
+def _fields_of(struct_type: TypeHint) -> dict[str, msgspec.structs.FieldInfo]:
+    return {field.encode_name: field for field in msgspec.structs.fields(struct_type)}
+
+
 def _table_differences(value: dict[str, object], expected_type: TypeHint, key: Key) -> Iterator[Difference]:
     if not _is_struct(expected_type):
         key_type, value_type = typing.get_args(expected_type) or (str, Any)
@@ -103,7 +108,7 @@ def _table_differences(value: dict[str, object], expected_type: TypeHint, key: K
             yield from differences(name, key_type, (*key, name))
             yield from differences(part, value_type, (*key, name))
         return
-    fields = {field.encode_name: field for field in msgspec.structs.fields(expected_type)}
+    fields = _fields_of(expected_type)
     misspelt_keys = set()
     for name, part in value.items():
         if name in fields:

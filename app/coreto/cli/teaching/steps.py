@@ -21,13 +21,13 @@ from coreto.cli.teaching.own_exercise import open_exercise, open_lab, read_exerc
 from coreto.cli.teaching.project import PROJECT_WORDS
 from coreto.client.errors import ClientError
 from coreto.commands.interpreter.name_suggestions import nearest
-from coreto.exercises.catalogue import LAB_NAMES
+from coreto.exercises.catalogue import EXERCISES, LAB_NAMES
 from coreto.exercises.student_code.source_clues import may_have_node
 from coreto.exercises.student_code.source_files import PYTHON_ENDINGS
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
 from coreto.output.results import ALL_WORDS
-from coreto.teaching.learning_path import KINDS, Step, steps
+from coreto.teaching.learning_path import KINDS, Step, main_steps, steps
 from coreto.teaching.lesson import LETTERS, TABS, Card, Plan
 from coreto.teaching.lesson_roles import VOTERS_MIN
 from coreto.texts import _, choose_language
@@ -48,24 +48,28 @@ COMMANDS = {
 
 def run_step(options: argparse.Namespace) -> int:
     language = choose_language(options.lang, os.environ)
+    # These need no list of all steps, which takes as long as the rest of the command.
+    name = (options.step or "").lower()
+    if name in LAB_NAMES:
+        return show_own_exercise(open_lab(name), _only_language(options), as_json=options.json)
+    if name in EXERCISES:
+        return write_starter(name, _only_language(options), as_json=options.json)
+    if options.step is None and not options.json and sys.stdout.isatty():
+        show_lines(_first_screen(main_steps(language)))
+        return DONE
     path = steps(language)
-    wants_all = (options.step or "").lower() in ALL_WORDS and not os.path.isfile(options.step)  # noqa: PTH113 -- never raises
+    wants_all = name in ALL_WORDS and not os.path.isfile(options.step)  # noqa: PTH113 -- never raises
     is_list = options.step is None or wants_all
     if is_list and options.json:
         listed = [_data(step, order) for order, step in enumerate(path, 1)]
         show_data({"steps": listed, "solved_exercises": sorted(solved_exercises(options.data))})
         return DONE
     if is_list:
-        is_brief = sys.stdout.isatty() and not wants_all
-        show_lines(_first_screen(path) if is_brief else _listed(path, solved_exercises(options.data)))
+        show_lines(_listed(path, solved_exercises(options.data)))
         return DONE
-    step = next((step for step in path if step.name == options.step.lower()), None)
+    step = next((step for step in path if step.name == name), None)
     if step is None:
         return _read_file(options, [*PROJECT_WORDS, *(step.name for step in path)])
-    if step.name in LAB_NAMES:
-        return show_own_exercise(open_lab(step.name), _only_language(options), as_json=options.json)
-    if step.kind == "exercise":
-        return write_starter(step.name, _only_language(options), as_json=options.json)
     if step.kind == "lesson" and not options.json:
         offer_exercises(step.name)
     chosen = parse([*_command(step), "--lang", language, *(["--json"] * options.json)])
@@ -88,7 +92,7 @@ def _data(step: Step, order: int) -> dict[str, object]:
 
 
 def _first_screen(path: list[Step]) -> Iterator[str]:
-    tour, *lessons = (step for step in path if step.kind in ("tour", "lesson"))
+    tour, *lessons = path
     longest = max(len(step.name) for step in lessons)
     yield _("To begin, run `coreto learn tour`.")
     yield f"  {tour.name:{longest}}  {tour.title}"
