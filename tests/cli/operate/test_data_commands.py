@@ -1,5 +1,6 @@
-"""`coreto backup`, `restore`, `reset` and `recover`, with whole programs and clusters."""
+"""`coreto backup`, `restore`, `reset` and `recover`, on the folders of real clusters."""
 
+import io
 import json
 import shutil
 import sys
@@ -23,6 +24,7 @@ from tests.support.logs import batches, bootstrapped_store, logged
 from tests.support.plain import PlainClient
 from tests.support.ports import free_base_port
 from tests.support.program import run
+from tests.support.running import plan, running
 from tests.support.sockets import ending_context
 
 pytestmark = pytest.mark.processes
@@ -53,19 +55,10 @@ def data(original, tmp_path):
     return shutil.copytree(original, tmp_path / "data")
 
 
-@pytest.fixture
-def up(new_cluster):
-    """Runs a cluster on a folder and uses it; it must start and stop normally."""
-
-    def up(folder, do):
-        cluster = new_cluster("--data", folder, "--lang", "en")
-        cluster.begin()
-        cluster.wait_ready()
+def up(folder, do):
+    """Run a cluster on a folder, and use it."""
+    with running(plan(data=folder)) as cluster:
         do(cluster)
-        assert cluster.end() == 0
-        assert "Traceback" not in cluster.errors()
-
-    return up
 
 
 @contextmanager
@@ -122,32 +115,53 @@ def files(folder):
     return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
-def ok(*arguments, commands=""):
-    finished = run(*arguments, "--lang", "en", commands=commands)
-    assert finished.returncode == 0, finished.stderr
-    return finished
+@pytest.fixture
+def run_typing(run_cli, monkeypatch):
+    """Runs a command in this process, with `commands` on its standard input."""
 
+    def run_typing(*arguments, commands=""):
+        monkeypatch.setattr(sys, "stdin", io.StringIO(commands))
+        return run_cli(*arguments)
 
-def refused(*arguments, commands=""):
-    """Return the sentence with which a command is refused."""
-    finished = run(*arguments, "--lang", "en", commands=commands)
-    assert finished.returncode == 1, finished
-    assert finished.stdout == ""
-    sentence = finished.stderr.splitlines()[-1]
-    assert sentence.endswith(".")
-    assert "Traceback" not in finished.stderr
-    return sentence
+    return run_typing
 
 
 @pytest.fixture
-def backup(data, tmp_path):
+def ok(run_typing):
+    def ok(*arguments, commands=""):
+        finished = run_typing(*arguments, commands=commands)
+        assert finished.returncode == 0, finished.stderr
+        return finished
+
+    return ok
+
+
+@pytest.fixture
+def refused(run_typing):
+    """Returns the sentence with which a command is refused."""
+
+    def refused(*arguments, commands=""):
+        finished = run_typing(*arguments, commands=commands)
+        assert finished.returncode == 1, finished
+        assert finished.stdout == ""
+        sentence = finished.stderr.splitlines()[-1]
+        assert sentence.endswith(".")
+        assert "Traceback" not in finished.stderr
+        return sentence
+
+    return refused
+
+
+@pytest.fixture
+def backup(data, tmp_path, ok):
     ok("backup", tmp_path / "backup", "--data", data)
     return tmp_path / "backup"
 
 
-def test_restored_backup_is_a_new_cluster_with_the_same_history(data, backup, tmp_path, up):
+def test_restored_backup_is_a_new_cluster_with_the_same_history(data, backup, tmp_path):
     shutil.rmtree(data)
-    finished = ok("restore", backup, "--new-cluster", "--data", tmp_path / "new", "--json")
+    finished = run("restore", backup, "--new-cluster", "--data", tmp_path / "new", "--json")
+    assert finished.returncode == 0, finished.stderr
     told = json.loads(finished.stdout)
     assert told["servers"] == ["s1", "s2", "s3"]
     assert clusters(tmp_path / "new") == {told["cluster"]}
@@ -155,7 +169,7 @@ def test_restored_backup_is_a_new_cluster_with_the_same_history(data, backup, tm
     up(tmp_path / "new", has_gone_on)
 
 
-def test_restored_cluster_and_its_servers_have_new_ids(data, backup, tmp_path):
+def test_restored_cluster_and_its_servers_have_new_ids(data, backup, tmp_path, ok):
     ok("restore", backup, "--new-cluster", "--data", tmp_path / "new")
     old, new = identities(data), identities(tmp_path / "new")
     assert clusters(data).isdisjoint(clusters(tmp_path / "new"))
@@ -171,21 +185,20 @@ def test_restored_cluster_and_its_servers_have_new_ids(data, backup, tmp_path):
     assert len({found.last for found in surveys}) == 1
 
 
-def test_backup_restored_twice_gives_two_clusters(backup, tmp_path):
+def test_backup_restored_twice_gives_two_clusters(backup, tmp_path, ok):
     for name in ("a", "b"):
         ok("restore", backup, "--new-cluster", "--data", tmp_path / name)
     assert clusters(tmp_path / "a").isdisjoint(clusters(tmp_path / "b"))
 
 
-@pytest.mark.nightly("a second round of backup and restore")
-def test_a_restored_cluster_can_be_backed_up_and_restored_again(backup, tmp_path, up):
+def test_a_restored_cluster_can_be_backed_up_and_restored_again(backup, tmp_path, ok):
     ok("restore", backup, "--new-cluster", "--data", tmp_path / "a")
     ok("backup", tmp_path / "second", "--data", tmp_path / "a")
     ok("restore", tmp_path / "second", "--new-cluster", "--data", tmp_path / "b")
     up(tmp_path / "b", goes_on)
 
 
-def test_backup_reports_the_copied_servers_and_the_last_entry(data, tmp_path):
+def test_backup_reports_the_copied_servers_and_the_last_entry(data, tmp_path, ok):
     entry = max(held(folder).last.index for folder in (data / "servers").iterdir())
     before = files(data)
     told = json.loads(ok("backup", tmp_path / "b", "--data", data, "--json").stdout)
@@ -195,7 +208,7 @@ def test_backup_reports_the_copied_servers_and_the_last_entry(data, tmp_path):
     assert sorted(path.name for path in tmp_path.iterdir()) == ["b", "data"]
 
 
-def test_data_commands_refuse_a_running_cluster(data, tmp_path, up):
+def test_data_commands_refuse_a_running_cluster(data, tmp_path, refused):
     def try_all(cluster):
         for arguments in (
             ["backup", tmp_path / "b", "--data", data],
@@ -208,7 +221,7 @@ def test_data_commands_refuse_a_running_cluster(data, tmp_path, up):
     up(data, try_all)
 
 
-def test_backup_into_a_folder_with_files_is_refused(data, tmp_path):
+def test_backup_into_a_folder_with_files_is_refused(data, tmp_path, refused):
     (tmp_path / "full").mkdir()
     (tmp_path / "full" / "thesis.txt").write_text("years of work")
     assert "not empty" in refused("backup", tmp_path / "full", "--data", data)
@@ -216,7 +229,7 @@ def test_backup_into_a_folder_with_files_is_refused(data, tmp_path):
 
 
 @pytest.mark.parametrize("wipe", [["s1"], ["s1", "s2"]])
-def test_backup_is_refused_if_no_majority_of_the_servers_is_intact(data, tmp_path, wipe):
+def test_backup_is_refused_if_no_majority_of_the_servers_is_intact(data, tmp_path, wipe, ok, refused):
     for name in wipe:
         raw = bytearray((data / "servers" / name / FILE_NAME).read_bytes())
         raw[0] ^= 1
@@ -233,7 +246,7 @@ def test_backup_is_refused_if_no_majority_of_the_servers_is_intact(data, tmp_pat
         assert not (tmp_path / "b").exists()
 
 
-def test_restore_and_recover_need_the_new_cluster_flag(data, backup, tmp_path):
+def test_restore_and_recover_need_the_new_cluster_flag(data, backup, tmp_path, refused):
     before = files(data)
     assert "--new-cluster" in refused("restore", backup, "--data", tmp_path / "new")
     assert "--new-cluster" in refused("recover", "--yes", "--data", data)
@@ -241,7 +254,7 @@ def test_restore_and_recover_need_the_new_cluster_flag(data, backup, tmp_path):
     assert not (tmp_path / "new").exists()
 
 
-def test_restore_into_a_folder_with_data_is_refused(data, backup, tmp_path):
+def test_restore_into_a_folder_with_data_is_refused(data, backup, tmp_path, refused):
     before = files(data)
     assert "already" in refused("restore", backup, "--new-cluster", "--data", data)
     assert files(data) == before
@@ -251,14 +264,14 @@ def test_restore_into_a_folder_with_data_is_refused(data, backup, tmp_path):
 
 
 @pytest.mark.parametrize("content", [None, "{", '{"format": 1}', '{"format": 99}'])
-def test_restoring_a_folder_without_a_backup_is_refused(tmp_path, content):
+def test_restoring_a_folder_without_a_backup_is_refused(tmp_path, content, refused):
     (tmp_path / "some").mkdir()
     if content is not None:
         (tmp_path / "some" / "backup.json").write_text(content)
     assert "no backup" in refused("restore", tmp_path / "some", "--new-cluster", "--data", tmp_path / "new")
 
 
-def test_damaged_backup_is_not_restored(backup, tmp_path):
+def test_damaged_backup_is_not_restored(backup, tmp_path, refused):
     for path in backup.rglob(FILE_NAME):
         path.write_bytes(path.read_bytes().replace(b"three", b"thrEe"))
     assert "damaged" in refused("restore", backup, "--new-cluster", "--data", tmp_path / "new")
@@ -269,7 +282,7 @@ def test_damaged_backup_is_not_restored(backup, tmp_path):
 # Recovery.
 
 
-def test_recovery_from_one_server_creates_a_new_cluster(data, up):
+def test_recovery_from_one_server_creates_a_new_cluster(data, ok):
     old = clusters(data)
     for name in ("s1", "s3"):
         shutil.rmtree(data / "servers" / name)
@@ -282,7 +295,7 @@ def test_recovery_from_one_server_creates_a_new_cluster(data, up):
     up(data, goes_on)
 
 
-def test_recovery_uses_the_server_with_the_longest_log_by_default(data):
+def test_recovery_uses_the_server_with_the_longest_log_by_default(data, ok, refused):
     with closing(ServerStore(data / "servers" / "s2")) as store:
         store.persist(Persist(1, log=(1,), meta=(("commit", (0,)), ("checkpoint", (0, 0)))))
     told = json.loads(ok("recover", "--new-cluster", "--yes", "--json", "--data", data).stdout)
@@ -294,13 +307,13 @@ def test_recovery_uses_the_server_with_the_longest_log_by_default(data):
     assert "s9" in refused("recover", "--new-cluster", "--yes", "--from", "s9", "--data", data)
 
 
-def test_recovery_with_an_intact_majority_is_refused(data):
-    finished = run("recover", "--new-cluster", "--data", data, "--lang", "en")
+def test_recovery_with_an_intact_majority_is_refused(data, run_cli):
+    finished = run_cli("recover", "--new-cluster", "--data", data)
     assert finished.returncode == 1
     assert "just start the cluster" in finished.stderr
 
 
-def test_recovery_of_a_healthy_cluster_warns_and_reports_where_user_files_were_moved(data):
+def test_recovery_of_a_healthy_cluster_warns_and_reports_where_user_files_were_moved(data, ok):
     (data / "servers/notes.txt").write_text("mine")
     said = ok("recover", "--new-cluster", "--yes", "--data", data).stderr
     assert "a new cluster will be created anyway" in said
@@ -308,14 +321,14 @@ def test_recovery_of_a_healthy_cluster_warns_and_reports_where_user_files_were_m
     assert (data / "servers.old-1/notes.txt").read_text() == "mine"
 
 
-def test_backup_inside_the_data_folder_survives_a_reset(data):
+def test_backup_inside_the_data_folder_survives_a_reset(data, ok):
     ok("backup", data / "servers/mine", "--data", data)
     before = files(data / "servers/mine")
     ok("reset", "--yes", "--data", data)
     assert files(data / "servers/mine") == before
 
 
-def test_erase_command_does_not_list_the_users_own_folders_for_deletion(data):
+def test_erase_command_does_not_list_the_users_own_folders_for_deletion(data, ok):
     for folder in ("servers", "servers.old-notes"):
         (data / folder).mkdir(exist_ok=True)
         (data / folder / "notes.txt").write_text("mine")
@@ -324,20 +337,20 @@ def test_erase_command_does_not_list_the_users_own_folders_for_deletion(data):
     assert f"were moved to {data / 'servers.old-1'}" in finished.stderr
 
 
-def test_log_shorter_than_its_commit_index_is_not_recovered(data):
+def test_log_shorter_than_its_commit_index_is_not_recovered(data, refused):
     with closing(ServerStore(data / "servers" / "s3")) as store:
         store.persist(Persist(1, log=(1,)))
     assert "shorter" in refused("recover", "--new-cluster", "--yes", "--from", "s3", "--data", data)
 
 
 @pytest.mark.parametrize("typed", ["", "yes\n", "reset\n"])
-def test_recovery_without_confirmation_is_refused(data, typed):
+def test_recovery_without_confirmation_is_refused(data, typed, refused):
     before = files(data)
     assert "Nothing was changed" in refused("recover", "--new-cluster", "--data", data, commands=typed)
     assert files(data) == before
 
 
-def test_interrupted_recovery_is_finished_by_the_next_start(data, up):
+def test_interrupted_recovery_is_finished_by_the_next_start(data, ok):
     old = clusters(data)
     ok("recover", "--new-cluster", "--yes", "--data", data)
     (data / "servers").rename(data / "servers.next")
@@ -349,27 +362,27 @@ def test_interrupted_recovery_is_finished_by_the_next_start(data, up):
 # Reset.
 
 
-def test_cluster_started_after_a_full_reset_has_a_new_id(data, up):
+def test_cluster_started_after_a_full_reset_has_a_new_id(data):
     old = clusters(data)
-    ok("reset", "--data", data, commands="reset\n")
+    assert run("reset", "--data", data, commands="reset\n").returncode == 0
     assert not (data / "servers").exists()
     up(data, lambda cluster: None)
     assert clusters(data).isdisjoint(old)
 
 
-def test_reset_of_one_server_keeps_the_data_of_the_others(data, up):
+def test_reset_of_one_server_keeps_the_data_of_the_others(data, ok):
     told = json.loads(ok("reset", "s2", "--yes", "--json", "--data", data).stdout)
     assert told["wiped"] == ["s2"]
     assert list((data / "servers" / "s2").iterdir()) == []
     up(data, is_shown_to_everybody)
 
 
-def test_wiped_server_copies_its_data_from_the_others(data, up):
+def test_wiped_server_copies_its_data_from_the_others(data, ok):
     ok("reset", "s2", "--yes", "--data", data)
     up(data, goes_on)
 
 
-def test_servers_are_not_wiped_if_no_majority_would_be_left(data):
+def test_servers_are_not_wiped_if_no_majority_would_be_left(data, ok, refused):
     before = files(data)
     assert "only 1 of 3" in refused("reset", "s1", "s2", "--yes", "--data", data)
     assert files(data) == before
@@ -378,7 +391,7 @@ def test_servers_are_not_wiped_if_no_majority_would_be_left(data):
     ok("reset", "--yes", "--data", data)
 
 
-def test_cluster_starts_again_after_the_damaged_reference_database_is_deleted(data, up):
+def test_cluster_starts_again_after_the_damaged_reference_database_is_deleted(data, refused):
     path = data / "reference" / "reference.db"
     path.write_bytes(b"!" + path.read_bytes()[1:])
     said = refused("up", "--no-repl", "--data", data, "--base-port", str(free_base_port()))
@@ -388,26 +401,26 @@ def test_cluster_starts_again_after_the_damaged_reference_database_is_deleted(da
     up(data, goes_on)
 
 
-def test_warning_before_a_reset_of_the_reference_says_that_no_message_is_lost(data):
-    assert "It holds no messages" in run("reset", "reference", "--lang", "en", "--data", data).stderr
+def test_warning_before_a_reset_of_the_reference_says_that_no_message_is_lost(data, run_cli):
+    assert "It holds no messages" in run_cli("reset", "reference", "--data", data).stderr
 
 
-def test_cluster_starts_again_after_the_reference_service_is_reset(data, up):
+def test_cluster_starts_again_after_the_reference_service_is_reset(data, ok):
     ok("reset", "reference", "--yes", "--data", data)
     up(data, goes_on)
 
 
 @pytest.mark.parametrize("role", ["servers/s1", "reference"])
-def test_reset_of_a_role_folder_is_refused_while_the_cluster_is_running(data, role):
+def test_reset_of_a_role_folder_is_refused_while_the_cluster_is_running(data, role, refused):
     before = files(data)
-    running = DataFolder(data)
-    assert running.take()
+    taken = DataFolder(data)
+    assert taken.take()
     assert "stop them first" in refused("reset", "--yes", "--data", data / role)
-    running.release()
+    taken.release()
     assert files(data) == before
 
 
-def test_data_flag_pointing_to_a_server_folder_selects_that_server(data):
+def test_data_flag_pointing_to_a_server_folder_selects_that_server(data, ok, refused):
     ok("reset", "--yes", "--data", data / "servers" / "s1")
     assert "only 1 of 3" in refused("reset", "--yes", "--data", data / "servers" / "s2")
     told = json.loads(ok("recover", "--new-cluster", "--yes", "--json", "--data", data / "servers" / "s3").stdout)
@@ -415,20 +428,20 @@ def test_data_flag_pointing_to_a_server_folder_selects_that_server(data):
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="only administrators may create links")
-def test_symlinked_server_folder_is_reset_like_a_regular_one(data, tmp_path, up):
+def test_symlinked_server_folder_is_reset_like_a_regular_one(data, tmp_path, ok, refused):
     link = data / "servers" / "s1"
     link.symlink_to(link.rename(tmp_path / "other-disk"))
-    running = DataFolder(data)
-    assert running.take()
+    taken = DataFolder(data)
+    assert taken.take()
     assert "stop them first" in refused("reset", "--yes", "--data", link)
-    running.release()
+    taken.release()
     ok("reset", "--yes", "--data", link)
     assert link.is_symlink()
     assert read_bootstrap_record(link) is None
     up(data, goes_on)
 
 
-def test_standalone_reference_forgets_its_cluster_on_reset(tmp_path):
+def test_standalone_reference_forgets_its_cluster_on_reset(tmp_path, ok):
     (tmp_path / REFERENCE_LOCK).touch()
     with closing(ReferenceStore(tmp_path)) as store:
         store.persist(Persist(1, tables=(TableWrite("genesis", ("id-s1",), ("s1",)),)))
@@ -438,20 +451,20 @@ def test_standalone_reference_forgets_its_cluster_on_reset(tmp_path):
 
 
 @pytest.mark.parametrize("typed", ["", "no\n"])
-def test_reset_without_confirmation_is_refused(data, typed):
+def test_reset_without_confirmation_is_refused(data, typed, refused):
     before = files(data)
     assert "Nothing was changed" in refused("reset", "--data", data, commands=typed)
     assert files(data) == before
 
 
-def test_reset_of_an_unknown_server_is_refused(data):
+def test_reset_of_an_unknown_server_is_refused(data, refused):
     before = files(data)
     assert "s9" in refused("reset", "s1", "s9", "--yes", "--data", data)
     assert files(data) == before
 
 
 @pytest.mark.parametrize("command", [["backup", "TARGET"], ["reset", "--yes"], ["recover", "--new-cluster", "--yes"]])
-def test_error_for_a_missing_data_folder_names_the_data_flag(tmp_path, command):
+def test_error_for_a_missing_data_folder_names_the_data_flag(tmp_path, command, refused):
     words = [str(tmp_path / word) if word == "TARGET" else word for word in command]
     assert "--data" in refused(*words, "--data", tmp_path / "nowhere")
     assert not (tmp_path / "nowhere").exists()
@@ -484,7 +497,7 @@ def alone(tmp_path):
     return tmp_path / "alone"
 
 
-def test_single_server_is_restored_as_a_cluster_of_one(alone, tmp_path):
+def test_single_server_is_restored_as_a_cluster_of_one(alone, tmp_path, ok):
     ok("backup", tmp_path / "b", "--data", alone)
     ok("restore", tmp_path / "b", "--new-cluster", "--data", tmp_path / "new")
     found = held(tmp_path / "new")
@@ -492,7 +505,7 @@ def test_single_server_is_restored_as_a_cluster_of_one(alone, tmp_path):
     assert [voter.name for voter in found.config.voters] == ["s1"]
 
 
-def test_single_server_is_recovered_as_a_cluster_of_one(alone):
+def test_single_server_is_recovered_as_a_cluster_of_one(alone, ok):
     ok("recover", "--new-cluster", "--yes", "--data", alone)
     found = held(alone)
     assert found.bootstrap_record.cluster != "cluster"
@@ -500,7 +513,7 @@ def test_single_server_is_recovered_as_a_cluster_of_one(alone):
     assert bootstrap_record_in(alone / "server.old-1").cluster == "cluster"
 
 
-def test_recovery_does_not_overwrite_an_old_backup_when_backup_numbers_have_a_gap(alone):
+def test_recovery_does_not_overwrite_an_old_backup_when_backup_numbers_have_a_gap(alone, ok):
     ok("recover", "--new-cluster", "--yes", "--data", alone)
     (alone / "server.old-1").rename(alone / "server.old-2")  # as if the user had deleted the first of two
     recovered_cluster = bootstrap_record_in(alone).cluster
@@ -510,18 +523,18 @@ def test_recovery_does_not_overwrite_an_old_backup_when_backup_numbers_have_a_ga
 
 
 @pytest.mark.parametrize("names", [[], ["s1"]])
-def test_single_server_can_be_wiped(alone, names):
+def test_single_server_can_be_wiped(alone, names, ok):
     ok("reset", *names, "--yes", "--data", alone)
     assert read_bootstrap_record(alone) is None
 
 
-def test_reset_with_a_wrong_name_does_not_wipe_a_single_server(alone):
+def test_reset_with_a_wrong_name_does_not_wipe_a_single_server(alone, refused):
     assert "s2" in refused("reset", "s2", "--yes", "--data", alone)
     assert bootstrap_record_in(alone).name == "s1"
 
 
 @pytest.mark.parametrize("command", [["backup", "TARGET"], ["reset", "--yes"], ["recover", "--new-cluster", "--yes"]])
-def test_error_suggests_the_server_folder_if_its_parent_folder_is_given(alone, command):
+def test_error_suggests_the_server_folder_if_its_parent_folder_is_given(alone, command, refused):
     words = [str(alone.parent / word) if word == "TARGET" else word for word in command]
     assert f"--data {alone}" in refused(*words, "--data", alone.parent)
 
@@ -537,7 +550,7 @@ def test_error_names_the_default_folder_of_a_single_server(tmp_path, monkeypatch
         (run_erase if command[0] == "erase" else run_data)(options)
 
 
-def test_data_commands_refuse_a_running_single_server(alone):
+def test_data_commands_refuse_a_running_single_server(alone, refused):
     lock = FolderLock(alone / "server.lock")
     assert lock.take()
     assert "stop them first" in refused("reset", "--yes", "--data", alone)
