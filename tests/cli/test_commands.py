@@ -61,7 +61,6 @@ def test_protocol_schema_covers_request_publication_peer_and_backend_messages(do
         assert document[family]
 
 
-@pytest.mark.nightly("simulates two clusters; CI runs the command for one seed")
 def test_simulation_prints_its_seeds_and_then_its_results():
     finished = run("simulate", "--seeds", "0-1", "--servers", "3", "--lang", "en", seconds=60.0)
     assert (finished.returncode, finished.stderr) == (0, "")

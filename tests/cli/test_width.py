@@ -13,6 +13,7 @@ from coreto.cli import main, parser
 from coreto.texts import LANGUAGES, activate
 from tests.cli.fake_terminal import Terminal
 from tests.support.shell_commands import EXAMPLES
+from tests.support.variants import marked
 from tests.support.widths import COLUMNS, too_wide
 
 JOURNAL = Path(__file__).parents[2] / "docs/pictures/kill-3.jsonl"
@@ -77,9 +78,13 @@ def test_output_for_running_and_stopped_clusters_fits_the_terminal_width(shown):
     assert too_wide(lines) == []
 
 
-@pytest.mark.nightly("each takes seconds")
 @pytest.mark.parametrize(
-    "typed", ["doctor", "selftest", "simulate --seeds 0-1", "tour --fast", "scenario run coordinator-killed"]
+    "typed",
+    marked(
+        ["doctor", "selftest", "simulate --seeds 0-1", "tour --fast", "scenario run coordinator-killed"],
+        pytest.mark.nightly("each runs a cluster for seconds; CI has `doctor`"),
+        but=["doctor"],
+    ),
 )
 def test_output_of_slow_commands_fits_the_terminal_width(shown, typed):
     assert too_wide(shown(typed)) == []

@@ -16,30 +16,31 @@ pytestmark = pytest.mark.processes
 PATIENCE = 60.0
 
 
-def test_new_server_with_a_running_voters_name_exits_before_creating_a_database(tmp_path):
-    with ProcessCluster(tmp_path) as process_cluster:
-        wait_until(process_cluster.coordinator, "a coordinator", PATIENCE)
-        later = process_cluster.start_server(process_cluster.coordinator(), "--lang", "en", place="later")
-        assert later.process.wait(PATIENCE) == 1
-        assert "is already running in this cluster" in later.errors()
-        assert "is listening on" not in later.errors()
-        assert list((tmp_path / "later").rglob("server.db")) == []
+@pytest.fixture(scope="module")
+def three_voters(tmp_path_factory):
+    with ProcessCluster(tmp_path_factory.mktemp("voters")) as process_cluster:
+        yield process_cluster
 
 
-@pytest.mark.nightly("waits for a stalled voter; CI refuses the name of a running one")
+def test_new_server_with_a_running_voters_name_exits_before_creating_a_database(three_voters):
+    wait_until(three_voters.coordinator, "a coordinator", PATIENCE)
+    later = three_voters.start_server(three_voters.coordinator(), "--lang", "en", place="refused")
+    assert later.process.wait(PATIENCE) == 1
+    assert "is already running in this cluster" in later.errors()
+    assert "is listening on" not in later.errors()
+    assert list((three_voters.folder / "refused").rglob("server.db")) == []
+
+
 @not_on_windows("Windows cannot suspend a process with a signal")
-def test_new_server_with_a_paused_voters_name_exits_once_that_voter_resumes(tmp_path, context):
-    with (
-        ProcessCluster(tmp_path) as process_cluster,
-        PlainClient(context, process_cluster.reference, PATIENCE) as reference,
-    ):
-        wait_until(process_cluster.coordinator, "a coordinator", PATIENCE)
-        coordinator = process_cluster.coordinator()
-        taken, other, *_rest = (name for name in process_cluster.servers if name != coordinator)
-        suspend(process_cluster.roles[taken].process)
-        later = process_cluster.start_server(taken, "--lang", "en", place="later")
+def test_new_server_with_a_paused_voters_name_exits_once_that_voter_resumes(three_voters, context):
+    with PlainClient(context, three_voters.reference, PATIENCE) as reference:
+        wait_until(three_voters.coordinator, "a coordinator", PATIENCE)
+        coordinator = three_voters.coordinator()
+        taken, other, *_rest = (name for name in three_voters.servers if name != coordinator)
+        suspend(three_voters.roles[taken].process)
+        later = three_voters.start_server(taken, "--lang", "en", place="later")
         later.wait_said("is listening on")
-        process_cluster.roles[taken].process.send_signal(signal.SIGCONT)
+        three_voters.roles[taken].process.send_signal(signal.SIGCONT)
         where = later.errors().split("is listening on ")[1].split(".\n")[0]
 
         def is_gone():
@@ -50,10 +51,11 @@ def test_new_server_with_a_paused_voters_name_exits_once_that_voter_resumes(tmp_
         wait_until(is_gone, "the newcomer has ended", PATIENCE)
         assert later.process.returncode == 1
         assert f"A server called '{taken}' is already running in this cluster" in later.errors()
-        process_cluster.roles[other].close()
-        with PlainClient(context, process_cluster.frontend, PATIENCE) as client:
+        three_voters.roles[other].close()
+        with PlainClient(context, three_voters.frontend, PATIENCE) as client:
             client.write("login", user="ana")
-        assert process_cluster.roles[taken].process.poll() is None
+        assert three_voters.roles[taken].process.poll() is None
+    three_voters.start_server(other).wait_said("is listening on")  # for the other test
 
 
 @not_on_windows("Windows does not let the files of a running server be copied")

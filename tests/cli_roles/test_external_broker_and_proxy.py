@@ -8,7 +8,6 @@ import zmq
 
 from tests.support.foreign import BareProxy, ForeignReference
 from tests.support.plain import NoAnswerError, PlainClient
-from tests.support.program import run
 from tests.support.roles import ProcessCluster, Role
 from tests.support.sockets import free_address
 from tests.support.subscriber import Subscriber
@@ -128,8 +127,7 @@ def test_a_cluster_of_one_needs_no_reference(tmp_path, connect):
             again.close()
 
 
-@pytest.mark.nightly("three processes; CI has one server with an external reference")
-def test_three_of_our_servers_form_a_cluster_with_an_external_reference(tmp_path, context):
+def test_three_of_our_servers_form_a_cluster_with_an_external_reference(tmp_path, context, run_cli):
     reference = free_address()
     with ForeignReference(reference), ProcessCluster(tmp_path, ()) as process_cluster:
         for name in ("a", "b", "c"):
@@ -139,14 +137,13 @@ def test_three_of_our_servers_form_a_cluster_with_an_external_reference(tmp_path
             process_cluster.roles["a"].end()
             process_cluster.start_server("a", "--reference", reference)
             wait_until(lambda: client.ask("status").get("server") == "a", "it is back, without its address on a list")
-        told = run("members", "--reference", reference)
+        told = run_cli("members", "--reference", reference)
         assert (told.returncode, len(told.stderr.splitlines())) == (1, 1)
         assert "address" in told.stderr
         for role in process_cluster.roles.values():
             assert "Traceback" not in role.errors()
 
 
-@pytest.mark.nightly("CI has one server behind an external broker")
 def test_two_of_our_servers_form_a_cluster_behind_an_external_broker(tmp_path, context):
     clients, servers = free_address(), free_address()
     with BareProxy((zmq.ROUTER, clients), (zmq.DEALER, servers)), ProcessCluster(tmp_path, ()) as process_cluster:

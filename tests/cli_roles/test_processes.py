@@ -83,10 +83,10 @@ def test_client_can_use_a_cluster_of_processes(apart, connect):
     assert apart.warnings() == []
 
 
-@pytest.mark.nightly("starts three clusters; CI restarts one on its data")
-def test_cluster_can_switch_between_threads_and_processes_with_the_same_data(new_cluster, connect, tmp_path):
+@pytest.mark.parametrize("servers", [1, pytest.param(3, marks=pytest.mark.nightly("CI has one server"))])
+def test_cluster_can_switch_between_threads_and_processes_with_the_same_data(new_cluster, connect, tmp_path, servers):
     for flags in (["--processes"], [], ["--processes"]):
-        cluster = new_cluster("--data", tmp_path / "data", *flags)
+        cluster = new_cluster("--data", tmp_path / "data", "--servers", str(servers), *flags)
         cluster.begin()
         cluster.wait_ready()
         client = connect(cluster.broker)
@@ -95,8 +95,9 @@ def test_cluster_can_switch_between_threads_and_processes_with_the_same_data(new
         assert cluster.end() == 0
 
 
-@pytest.mark.nightly("one further moment; CI signals a cluster of processes in test_random_signals.py")
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize(
+    "number", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.nightly("CI sends SIGINT"))]
+)
 def test_signal_right_after_a_port_is_bound_stops_the_cluster(new_cluster, tmp_path, number):
     cluster = new_cluster("--data", tmp_path / "data", "--processes")
     cluster.begin()
@@ -107,23 +108,17 @@ def test_signal_right_after_a_port_is_bound_stops_the_cluster(new_cluster, tmp_p
     wait_until(lambda: not any(map(accepts, ports)), "every port is free")
 
 
-def test_child_processes_exit_when_the_parent_is_killed(apart):
+def test_running_and_paused_child_processes_exit_when_the_parent_is_killed(apart):
     pids = list(apart.ready["processes"].values())
+    if sys.platform == "linux":  # only Linux tells a paused child that its parent is gone
+        os.kill(apart.ready["processes"]["s2"], signal.SIGSTOP)
     apart.kill()
     wait_until(lambda: not alive(pids), "the end of every child", 8.0)
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells a child that its parent is gone")
-def test_paused_child_process_exits_when_the_parent_is_killed(apart):
-    pid = apart.ready["processes"]["s2"]
-    os.kill(pid, signal.SIGSTOP)
-    apart.kill()
-    wait_until(lambda: not is_running(pid), "the end of the child", 8.0)
-
-
 @pytest.fixture(scope="module")
 def lasting(tmp_path_factory):
-    """A cluster of processes in which each child is killed once; it must stop normally."""
+    """A cluster of processes whose children are killed; it must stop normally."""
     folder = tmp_path_factory.mktemp("lasting")
     with Cluster(folder, "--data", folder / "data", "--processes") as running:
         yield running
@@ -131,11 +126,15 @@ def lasting(tmp_path_factory):
     assert "Traceback" not in running.errors()
 
 
+def pid_of(cluster, role):
+    return ControlClient(DataFolder(Path(cluster.ready["data"])).control).info()["processes"][role]
+
+
 @pytest.mark.parametrize("role", ROLES)
 def test_killed_child_process_is_restarted_and_reported(lasting, connect, role):
     before, after = f"ana-{role}", f"bia-{role}"
     connect(lasting.broker).write("login", user=before)
-    os.kill(lasting.ready["processes"][role], signal.SIGKILL)
+    os.kill(pid_of(lasting, role), signal.SIGKILL)
     wait_until(lambda: re.search(rf"^{role} crashed \(SIGKILL\)", lasting.errors(), re.M), "that it crashed")
 
     again = connect(lasting.broker)
@@ -143,17 +142,15 @@ def test_killed_child_process_is_restarted_and_reported(lasting, connect, role):
     assert {before, after} <= set(again.ask("users")["users"])
 
 
-@pytest.mark.nightly("a further signal; CI kills each child")
-def test_child_process_stopped_by_another_program_is_restarted_and_reported(apart, connect):
+def test_child_process_stopped_by_another_program_is_restarted_and_reported(lasting, connect):
     """The signal was not sent through Coreto, so it counts as a crash (architecture.md §5)."""
-    before = apart.ready["processes"]["s2"]
+    before, earlier_length = pid_of(lasting, "s2"), len(lasting.errors())
     os.kill(before, signal.SIGTERM)
-    wait_until(lambda: re.search(r"^s2 crashed .* is being restarted", apart.errors(), re.M), "that it crashed")
-    server = connect(next(server.address for server in apart.servers if server.name == "s2"))
+    report = re.compile(r"^s2 crashed .* is being restarted", re.M)
+    wait_until(lambda: report.search(lasting.errors(), earlier_length), "that it crashed")
+    server = connect(next(server.address for server in lasting.servers if server.name == "s2"))
     wait_until(lambda: server.ask("status").get("server") == "s2", "an answer of its next life")
     assert not is_running(before)
-    assert apart.end() == 0
-    assert "Traceback" not in apart.errors()
 
 
 @pytest.mark.parametrize("mode", [(), ("--processes",)], ids=["threads", "processes"])
@@ -175,11 +172,12 @@ def test_restarted_server_waits_for_its_port(new_cluster, connect, tmp_path, mod
     assert connect(address).ask("status")["server"] == "s1"
 
 
-@pytest.mark.nightly("CI has a busy port for each role and for a cluster of threads")
 def test_error_for_a_busy_port_names_the_coreto_up_flag_that_changes_the_port(tmp_path):
     first = free_base_port()
     with socket.create_server(("127.0.0.1", first + 3)):
-        finished = run("up", "--processes", "--no-repl", "--base-port", str(first), "--data", tmp_path / "data")
+        finished = run(
+            "up", "--processes", "--no-repl", "--servers", "1", "--base-port", first, "--data", tmp_path / "data"
+        )
     assert finished.returncode == 1
     assert str(first + 3) in finished.stderr
     assert "--base-port" in finished.stderr

@@ -82,16 +82,16 @@ def test_endless_bot_stops_after_a_signal(process_cluster, tmp_path, number):
     assert "Traceback" not in bot.errors()
 
 
-@pytest.mark.nightly("a second run of the bots")
-def test_second_bot_picks_a_name_not_used_by_the_first(process_cluster, tmp_path):
+def test_second_bot_picks_a_name_not_used_by_the_first(process_cluster, tmp_path, connect):
+    client = connect(process_cluster.frontend)
     flags = ("bot", "--broker", process_cluster.frontend, "--prefix", "robo", "--rate", "10")
     first = Role(tmp_path, "robo", *flags)
     try:
-        wait_until(lambda: "robo1" in process_cluster.chat(commands("/users")).stdout, "the first bot")
+        wait_until(lambda: "robo1" in client.ask("users", level="linear")["users"], "the first bot")
         assert run(*flags, "--messages", "1").returncode == 0
     finally:
         first.close()
-    assert "robo2" in process_cluster.chat(commands("/users")).stdout
+    assert "robo2" in client.ask("users", level="linear")["users"]
 
 
 # Publications.

@@ -5,8 +5,11 @@ import json
 
 import pytest
 
+from coreto.cli import main
 from coreto.cli.about import selftest
 from coreto.net.zap_handler import ZapHandler
+from coreto.teaching.scenarios.evidence import RuleResult, ScenarioReport
+from coreto.texts import activate
 from tests.support.program import run
 
 pytestmark = pytest.mark.processes
@@ -14,8 +17,13 @@ pytestmark = pytest.mark.processes
 SECONDS = 90.0
 
 
-def test_selftest_prints_its_checks_and_the_result():
-    finished = run("selftest", "--lang", "en", seconds=SECONDS)
+@pytest.mark.parametrize(
+    "flags",
+    [(), pytest.param(("--processes",), marks=pytest.mark.nightly("CI runs it on threads"))],
+    ids=["threads", "processes"],
+)
+def test_selftest_prints_its_checks_and_the_result(flags):
+    finished = run("selftest", *flags, "--lang", "en", seconds=SECONDS)
     assert finished.returncode == 0, finished.stdout + finished.stderr
     *checks, verdict = finished.stdout.splitlines()
     assert any(line.startswith("ok   stored") for line in checks)
@@ -24,20 +32,35 @@ def test_selftest_prints_its_checks_and_the_result():
     assert finished.stderr == ""
 
 
-@pytest.mark.nightly("the second language")
-def test_selftest_is_translated_into_portuguese():
-    finished = run("selftest", "--lang", "pt", seconds=SECONDS)
-    assert finished.returncode == 0
-    assert finished.stdout.splitlines()[-1].endswith("funciona nesta máquina.")
+@pytest.fixture
+def scenarios(monkeypatch):
+    """The scenarios that the self-test has asked for. Each passes without being run."""
+    asked = []
+
+    def run_scenario(scenario, _options):
+        asked.append(scenario)
+        return ScenarioReport(selftest.SCENARIO, "valid", "valid", 1.0, (RuleResult("stored", "hold", (), 0),))
+
+    monkeypatch.setattr(selftest, "run_scenario", run_scenario)
+    return asked
 
 
-@pytest.mark.nightly("CI runs the self-test on threads, and the build runs it in the packaged programs")
-def test_selftest_that_runs_servers_as_processes_prints_its_result_as_json():
-    finished = run("selftest", "--processes", "--json", seconds=SECONDS)
+@pytest.mark.usefixtures("scenarios")
+def test_selftest_is_translated_into_portuguese(capsys):
+    try:
+        assert main(["selftest", "--lang", "pt"]) == 0
+    finally:
+        activate("en")
+    assert capsys.readouterr().out.splitlines()[-1].endswith("funciona nesta máquina.")
+
+
+def test_selftest_that_runs_servers_as_processes_prints_its_result_as_json(run_cli, scenarios):
+    finished = run_cli("selftest", "--processes", "--json")
     assert finished.returncode == 0, finished.stdout + finished.stderr
+    assert [scenario.cluster.processes for scenario in scenarios] == [True]
     data = json.loads(finished.stdout)
     assert data["passed"] is True
-    assert all(rule["passed"] for rule in data["rules"])
+    assert [(rule["rule"], rule["passed"]) for rule in data["rules"]] == [("stored", True)]
 
 
 def test_machine_without_encryption_fails_the_selftest_before_a_cluster_starts(monkeypatch, capsys):

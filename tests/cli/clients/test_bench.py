@@ -25,9 +25,8 @@ def test_bench_publish_starts_its_own_cluster(tmp_path):
     assert plot.read_text("utf-8").startswith("<svg")
 
 
-@pytest.mark.nightly("a further run of the benchmark")
-def test_benchmark_does_not_exceed_the_requested_rate(tmp_path):
-    done = run("bench", "publish", "--rate", "50", "--clients", "2", "--window", "20", "--csv", *SHORT, seconds=SECONDS)
+def test_benchmark_does_not_exceed_the_requested_rate(run_cli):
+    done = run_cli("bench", "publish", "--rate", "50", "--clients", "2", "--window", "20", "--csv", *SHORT)
     assert done.returncode == 0, done.stderr
     (row,) = csv.DictReader(done.stdout.splitlines())
     assert 0 < float(row["rate"]) <= 60, "never faster than told, however fast it is answered"
@@ -86,8 +85,8 @@ def test_every_benchmark_prints_a_positive_number(work, value, flags):
         (["load", "--job", "{}"], 2, "can only be started by `coreto bench`"),
     ],
 )
-def test_invalid_flags_give_one_clear_error(arguments, status, word):
-    done = run("bench", *arguments, *SHORT, seconds=SECONDS)
+def test_invalid_flags_give_one_clear_error(arguments, status, word, run_cli):
+    done = run_cli("bench", *arguments, *SHORT)
     assert done.returncode == status
     assert word in done.stderr
     assert len(done.stderr.splitlines()) == 1

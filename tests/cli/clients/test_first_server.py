@@ -76,7 +76,6 @@ def test_silence_of_a_json_server_names_the_flag(tmp_path):
     assert "--encoding json" in chat.stdout
 
 
-@pytest.mark.nightly("the checker waits for the server to accept `publish`")
 def test_check_without_a_part_blames_the_later_part_and_names_the_flag(tmp_path):
     require_enclosure()
     (tmp_path / "server.py").write_text(CODE, "utf-8")

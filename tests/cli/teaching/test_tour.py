@@ -1,6 +1,7 @@
 """`coreto tour`, without pauses."""
 
 import json
+import re
 
 import pytest
 
@@ -28,19 +29,24 @@ def test_tour_prints_its_chapters_and_a_verdict(language, word, tmp_path):
     ]
     assert word in finished.stdout
     assert "noop" in finished.stdout
+    assert {"stored", "happened", "clocks"} <= set(re.findall(r"(?m)^ok +(\w+)", finished.stdout))
     assert finished.stdout.splitlines()[-1].startswith("tour ")
     assert (tmp_path / "tour/journal.jsonl").stat().st_size > 0
     assert "noop" in (tmp_path / "tour/diagram.svg").read_text(encoding="utf-8")
     assert "Berkeley" in (tmp_path / "tour/plot.svg").read_text(encoding="utf-8")
 
 
-@pytest.mark.nightly("a second tour; CI reads its text")
-def test_tour_prints_its_verdict_as_json(tmp_path):
-    finished = run("tour", "--json", "--out", tmp_path, seconds=SECONDS)
+def test_tour_prints_only_its_verdict_as_json(run_cli, tmp_path, monkeypatch):
+    def give_short_tour(_options, narrator):
+        narrator.say("A chapter.")
+        return ScenarioReport("tour", "valid", "valid", 1.0, (RuleResult("stored", "hold", (), 0),))
+
+    monkeypatch.setattr("coreto.cli.teaching.tour.give_tour", give_short_tour)
+    finished = run_cli("tour", "--json", "--out", tmp_path)
     assert finished.returncode == 0, finished.stdout + finished.stderr
     data = json.loads(finished.stdout)
     assert data["verdict"] == "valid"
-    assert {"stored", "happened", "clocks"} <= {row["rule"] for row in data["rules"]}
+    assert [row["rule"] for row in data["rules"]] == ["stored"]
 
 
 def test_tour_reports_an_error_for_an_unusable_output_folder(tmp_path):

@@ -450,7 +450,6 @@ def test_teacher_sees_her_own_writes_through_a_follower_that_lags():
         assert "every 7 s" in typed("/class")
 
 
-@pytest.mark.nightly("a second journey of an admitted device; the simulator checks its rules in CI")
 def test_direct_message_to_a_name_on_an_unverified_device_requires_confirmation(prof, terminal):
     ana = protected(terminal, "ana", "10.0.0.1")
     answer(prof, "/message ana nota 9", "prof → ana: nota 9")

@@ -7,6 +7,7 @@ import shutil
 
 import pytest
 
+from coreto.cli import main
 from coreto.launcher.config.addresses import JOINED
 from coreto.launcher.data.key_file import KEY_FILE, TEACHER_KEY_FILE, keep_key, read_key
 from coreto.net.own_address import has_address
@@ -17,15 +18,10 @@ from tests.support.cluster import Cluster
 from tests.support.own_network import ADDRESS
 from tests.support.plain import PlainClient
 from tests.support.ports import free_base_port, free_port
-from tests.support.program import run
 from tests.support.roles import Role
 from tests.support.sockets import ending_context
 from tests.support.tools import missing
 from tests.support.waiting import wait_applied, wait_until
-
-further_lab = pytest.mark.nightly(
-    "restarts a lab of three; CI follows the advice for a key, a recovery and a new server"
-)
 
 NAMES = ("lab2", "lab3")
 
@@ -65,7 +61,10 @@ def original(tmp_path_factory):
         try:
             for name, server in zip(NAMES, servers, strict=True):
                 server.wait_said("is a learner")
-                wait_until(lambda name=name: run("exec", f"promote {name}", "--data", lab.first).returncode == 0, name)
+                wait_until(
+                    lambda name=name: main(["exec", f"promote {name}", "--data", str(lab.first), "--lang", "en"]) == 0,
+                    name,
+                )
             write_messages(first.broker)
             wait_applied([first.servers[0].address, *map(lab.address, NAMES)])
             assert [each.end() for each in (*servers, first)] == [0, 0, 0]
@@ -92,7 +91,6 @@ def start_lab(lab, start, up):
     return start_lab
 
 
-@further_lab
 def test_reset_suggested_for_a_damaged_server_makes_it_a_voter_again(lab, start_lab, start, run_cli):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
@@ -108,8 +106,7 @@ def test_reset_suggested_for_a_damaged_server_makes_it_a_voter_again(lab, start_
     assert first.end() == 0
 
 
-@further_lab
-@pytest.mark.parametrize("loss", ["reset", "damage"])
+@pytest.mark.parametrize("loss", ["reset", pytest.param("damage", marks=pytest.mark.nightly("CI has the reset"))])
 def test_first_lab_machine_rejoins_the_existing_cluster_after_losing_its_server_data(loss, lab, start_lab, up, run_cli):
     first, servers = start_lab(*NAMES)
     lab.wait_for_voter("lab2")
@@ -131,7 +128,7 @@ def test_first_lab_machine_rejoins_the_existing_cluster_after_losing_its_server_
     assert [server.process.poll() for server in servers.values()] == [None, None]
 
 
-@further_lab
+@pytest.mark.nightly("a server process gives its first machine up only after ten real seconds")
 def test_server_on_the_first_machine_suggests_a_restart_but_a_takeover_works_too(lab, start_lab, up, run_cli, tmp_path):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
@@ -160,7 +157,6 @@ def test_lab_without_a_majority_resumes_after_a_restart_or_a_recovery(lab, start
     wait_for_messages(up(*advised(follow(run_cli, recover).stdout, "Start it with")).broker)
 
 
-@further_lab
 def test_status_reports_two_voters_that_lost_their_data_and_suggests_a_working_recovery(lab, start, up, run_cli):
     first = start("up", "--no-repl", "--data", lab.first)
     first.wait_said("Waiting for")

@@ -225,7 +225,6 @@ def test_cluster_without_a_prompt_suggests_commands_that_open_the_web_interface(
     wait_for_messages(without.broker)
 
 
-@pytest.mark.nightly("starts a cluster and a server twice; CI has the erasure in test_erase.py")
 def test_reset_suggested_after_an_erase_lets_a_joined_server_rejoin_and_catch_up(data, tmp_path, start, up, run_cli):
     def join():
         cluster = up(["up", "--data", data], base_port=port)
@@ -244,7 +243,7 @@ def test_reset_suggested_after_an_erase_lets_a_joined_server_rejoin_and_catch_up
     join()
 
 
-@pytest.mark.nightly("starts a process for each role; CI follows the advice to recover in a lab")
+@pytest.mark.nightly("starts nine processes, one of which then waits five real seconds before it advises")
 def test_surviving_server_suggests_a_working_recovery_when_two_peers_lose_their_data(tmp_path, start, up, run_cli):
     layout = Layout(tmp_path)
 
