@@ -10,6 +10,7 @@ is a normal exit. Ctrl-C interrupts any other command.
 import argparse
 import contextlib
 import errno
+import gc
 import io
 import json
 import os
@@ -77,6 +78,9 @@ def _run(arguments: list[str], streams: contextlib.ExitStack) -> int:
         streams.enter_context(offering(flags_of(options.command)))
         check_outputs(options)
         if signals.is_installed():
+            # The command's modules are loaded, and stay. At exit, Python would else spend a fifth of a short
+            # command's time on collecting them.
+            gc.freeze()
             _prepare_stop(options, streams)
         if options.command in CLIENT_COMMAND_NAMES:
             from coreto.cli.operate.find_cluster import find_cluster
