@@ -61,13 +61,14 @@ def test_protocol_schema_covers_request_publication_peer_and_backend_messages(do
         assert document[family]
 
 
-def test_simulation_prints_its_seeds_and_then_its_results():
-    finished = run("simulate", "--seeds", "0-1", "--servers", "3", "--lang", "en", seconds=60.0)
+@pytest.mark.parametrize("last", [0, pytest.param(1, marks=pytest.mark.nightly("CI simulates one seed"))])
+def test_simulation_prints_its_seeds_and_then_its_results(last):
+    finished = run("simulate", "--seeds", f"0-{last}", "--servers", "3", "--lang", "en", seconds=60.0)
     assert (finished.returncode, finished.stderr) == (0, "")
     first, *rest = finished.stdout.splitlines()
-    assert re.match(r"seeds 0 to 1, 3 servers", first)
+    assert re.match(rf"seeds 0 to {last}, 3 servers", first)
     assert "violations: 0" in rest
-    assert "runs: 2" in rest
+    assert f"runs: {last + 1}" in rest
 
 
 @pytest.mark.parametrize(("language", "words"), [("pt", "laboratório"), ("en", "distributed systems lab")])
@@ -89,10 +90,10 @@ def test_usage_error_is_printed_to_standard_error():
 HEAVY = ["zmq", "msgpack", "msgspec", "prompt_toolkit", "coreto.client.client", "coreto.core"]
 
 
-@pytest.mark.parametrize("room", HEAVY)
-def test_help_does_not_import_large_modules(room):
-    look = f"import sys, coreto.cli.parser as p; p.build(); sys.exit({room!r} in sys.modules)"
-    assert subprocess.run([sys.executable, "-c", look], check=False).returncode == 0
+def test_help_does_not_import_large_modules():
+    look = "import sys, coreto.cli.parser as p; p.build(); print(*sys.modules)"
+    loaded = subprocess.run([sys.executable, "-c", look], check=True, capture_output=True, text=True).stdout.split()
+    assert [name for name in HEAVY if name in loaded] == []
 
 
 LOADED_WHEN_USED = {

@@ -14,7 +14,6 @@ from tests.support.truth import TOGETHER, liars
 pytestmark = pytest.mark.processes
 
 MINUTE = 60.0
-LIES = 3
 
 
 @pytest.fixture
@@ -50,15 +49,15 @@ def test_drifting_clocks_agree_for_a_minute(skewed: Skewed):
     stay_together(skewed, MINUTE)
 
 
-@pytest.mark.nightly("waits for eight rounds; CI has a liar in the simulator and in a scenario")
+@pytest.mark.parametrize("lies", [1, pytest.param(3, marks=pytest.mark.nightly("CI has one lie"))])
 @pytest.mark.timeout(300)
-def test_wrong_clock_is_reported_and_the_others_agree(skewed: Skewed):
+def test_wrong_clock_is_reported_and_the_others_agree(skewed: Skewed, lies):
     """The clock is set wrong again after each correction."""
     honest, liar = ("s1", "s2"), "s3"
     skewed.set_wrong(dict.fromkeys(honest, 0.0), DRIFTS)
     skewed.wait_together(skewed.wait_rounds(2))
     began = time.time()
-    for _ in range(LIES):
+    for _ in range(lies):
         skewed.set_wrong({liar: LIE_SECONDS})
         assert liars(skewed.wait_rounds(1)) == {liar}
         skewed.wait_together(skewed.wait_rounds(1), honest)

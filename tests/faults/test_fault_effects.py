@@ -10,6 +10,7 @@ from coreto.faults.active import describe_active_faults
 from coreto.faults.links import AnyLinkFault, Delay, Drop, Duplicate, Heal, Inject, Partition, Reorder
 from coreto.journal.events import Received, Sent
 from tests.support.fault_harness import FaultHarness, fault_harness
+from tests.support.variants import marked
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
@@ -109,19 +110,20 @@ EFFECTS: dict[str, tuple[Callable[[str], Faults], Callable[[Way], bool]]] = {
 }
 
 
-@pytest.mark.nightly("CI sees the effect of each fault in effects/test_effects.py")
-@pytest.mark.timeout(300)
-def test_each_fault_affects_one_kind_of_message_in_one_direction_until_it_is_healed(chatty: FaultHarness):
-    for name, (read, is_so) in EFFECTS.items():
-        way = Way(chatty)
-        chatty.do(Inject(read(f"{way.source} -> {way.target}")))
-        ((where, what),) = describe_active_faults(chatty.control.in_force())
-        assert where == f"{way.source} → {way.target}"
-        assert KIND in what
-        way.begin()
-        wait_until(lambda: is_so(way), f"messages suffer from {name}", SECONDS)  # noqa: B023 -- used immediately
-        wait_until(lambda: are_well(way, way.other), "the other follower hears all once", SECONDS)  # noqa: B023
-        chatty.do(Heal())
-        assert describe_active_faults(chatty.control.in_force()) == []
-        way = Way(chatty)
-        wait_until(lambda: are_well(way), f"messages arrive after {name}", SECONDS)  # noqa: B023 -- used immediately
+@pytest.mark.parametrize(
+    "name", marked(EFFECTS, pytest.mark.nightly("CI has the other effects in effects/test_effects.py"), but=["cut"])
+)
+def test_each_fault_affects_one_kind_of_message_in_one_direction_until_it_is_healed(chatty: FaultHarness, name):
+    read, is_so = EFFECTS[name]
+    way = Way(chatty)
+    chatty.do(Inject(read(f"{way.source} -> {way.target}")))
+    ((where, what),) = describe_active_faults(chatty.control.in_force())
+    assert where == f"{way.source} → {way.target}"
+    assert KIND in what
+    way.begin()
+    wait_until(lambda: is_so(way), f"messages suffer from {name}", SECONDS)
+    wait_until(lambda: are_well(way, way.other), "the other follower hears all once", SECONDS)
+    chatty.do(Heal())
+    assert describe_active_faults(chatty.control.in_force()) == []
+    healed = Way(chatty)
+    wait_until(lambda: are_well(healed), f"messages arrive after {name}", SECONDS)

@@ -17,7 +17,7 @@ def test_acknowledged_writes_survive_power_cuts_during_writes(tmp_path, cuts):
     assert lives.cuts == cuts
 
 
-@pytest.mark.nightly("tests the imitation of a power cut; CI cuts the power with it")
+@pytest.mark.nightly("few random cuts expose this bug, so it takes hundreds of them")
 def test_power_cut_simulation_catches_a_bug_that_treats_unsynced_data_as_corruption(tmp_path, monkeypatch):
     monkeypatch.setattr(wal, "_is_commit", lambda offset, database_size: True)
     lives = PowerCuts(tmp_path, seed=1)

@@ -1,4 +1,4 @@
-"""Every machine of a cluster is replaced, one after the other, twice: nothing is lost, and newcomers find it."""
+"""The machines of a cluster are replaced, one after the other: nothing is lost, and newcomers find it."""
 
 import pytest
 
@@ -9,26 +9,28 @@ from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
-ROUNDS = 2
 VOTE_SECONDS = 60.0
 
 
-@pytest.mark.nightly("six replacements of real processes; CI simulates them in test_churn.py")
-def test_cluster_survives_two_replacements_of_all_machines_and_accepts_a_new_learner(tmp_path):
+@pytest.mark.parametrize(
+    "replaced",
+    [["s1"], pytest.param(["s1", "s2", "s3"] * 2, marks=pytest.mark.nightly("CI replaces one machine"))],
+    ids=["one", "all twice"],
+)
+def test_cluster_survives_the_replacement_of_machines_and_accepts_a_new_learner(tmp_path, replaced):
     context = make_context()
     texts = []
     with CrashableCluster(tmp_path, context, servers=3) as cluster, PlainClient(context, cluster.broker) as client:
         client.write("login", user="ana")
         client.write("channel", channel="geral")
-        for number in range(ROUNDS):
-            for name in list(cluster.addresses):
-                texts.append(f"before replacement {number} of {name}")
-                client.write("publish", user="ana", channel="geral", message=texts[-1])
-                cluster.kill(name)
-                cluster.remove_disk(name)
-                cluster.forget_genesis(name)
-                cluster.start(name)
-                wait_until(lambda: _is_whole(cluster), f"{name} votes again, and its old disk no longer", VOTE_SECONDS)
+        for number, name in enumerate(replaced):
+            texts.append(f"before replacement {number} of {name}")
+            client.write("publish", user="ana", channel="geral", message=texts[-1])
+            cluster.kill(name)
+            cluster.remove_disk(name)
+            cluster.forget_genesis(name)
+            cluster.start(name)
+            wait_until(lambda: _is_whole(cluster), f"{name} votes again, and its old disk no longer", VOTE_SECONDS)
 
         cluster.add_server("s4")
         cluster.start("s4")

@@ -13,7 +13,7 @@ SEED = 1
 SERVERS = 5
 
 
-@nightly_unless_repeated("CI kills servers under load in tests/system/test_load_and_kill.py")
+@nightly_unless_repeated("eight processes and twelve clients need half a minute to meet the random faults")
 @pytest.mark.timeout(SECONDS * 2 + 300)
 def test_acknowledged_writes_survive_repeated_kills_and_shutdowns(record_property):
     summary, folder = soak(SECONDS, SEED, SERVERS)

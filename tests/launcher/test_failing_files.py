@@ -106,11 +106,13 @@ def has_replaced_itself(server):
     return status.get("role") == "follower" and status["applied"] == status["last"] > 0
 
 
-@pytest.mark.nightly("waits for a new replica in each round; the next test fails each operation")
-def test_cluster_survives_file_errors_while_wiping_a_servers_disk(context, disk):
-    """Each round waits for a new replica, so only every sixth operation fails here. The next test has all of them."""
+@pytest.mark.parametrize(
+    ("step", "refusals_min"), [(24, 1), pytest.param(6, 5, marks=pytest.mark.nightly("CI fails fewer operations"))]
+)
+def test_cluster_survives_file_errors_while_wiping_a_servers_disk(context, disk, step, refusals_min):
+    """Each round waits for a new replica, so only some operations fail here. The next test has all of them."""
     with running(plan()) as cluster:
-        for number in itertools.count(1, 6):
+        for number in itertools.count(1, step):
             for copy in cluster.folder.earlier_copies():  # each would add operations to the next round
                 shutil.rmtree(copy)
             if not disk.fails(number, cluster, Restart("s1", blank_disk=True)):
@@ -120,7 +122,7 @@ def test_cluster_survives_file_errors_while_wiping_a_servers_disk(context, disk)
                 wait_until(lambda: has_replaced_itself(s1), "s1 votes again")
         assert_writes(context, cluster)
         wait_applied(server["address"] for server in cluster.info()["servers"])
-    assert disk.refusals >= 5
+    assert disk.refusals >= refusals_min
 
 
 def test_only_copy_of_a_message_survives_any_failure_while_blanking_a_disk(disk, tmp_path):
@@ -137,10 +139,12 @@ def test_only_copy_of_a_message_survives_any_failure_while_blanking_a_disk(disk,
     assert number > 10
 
 
-@pytest.mark.nightly("starts a cluster for each operation on a file; CI fails those of other commands")
-def test_cluster_survives_file_errors_while_enabling_network_access(context, disk, monkeypatch):
+@pytest.mark.parametrize(
+    ("step", "refusals_min"), [(8, 1), pytest.param(1, 5, marks=pytest.mark.nightly("each operation needs a cluster"))]
+)
+def test_cluster_survives_file_errors_while_enabling_network_access(context, disk, monkeypatch, step, refusals_min):
     monkeypatch.setattr("coreto.launcher.lab.own_network.OwnNetwork.host", "127.0.0.1")
-    for number in itertools.count(1):
+    for number in itertools.count(1, step):
         said = []
         with running(plan(servers=1, say=said.append)) as cluster:
             if not disk.fails(number, cluster, OpenToNetwork(terminals=True)):
@@ -148,4 +152,4 @@ def test_cluster_survives_file_errors_while_enabling_network_access(context, dis
             assert cluster.description.key is not None
             assert (cluster.folder.path / "lab.json").exists() or disk.cause in "".join(said)
             assert_writes(context, cluster)
-    assert disk.refusals >= 5
+    assert disk.refusals >= refusals_min

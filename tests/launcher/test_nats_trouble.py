@@ -16,8 +16,8 @@ from coreto.launcher.jetstream.nats_server import NatsServer, find_program
 from coreto.net.nats_address import read_addresses, without_logins
 from coreto.net.role_commands import Mark, encode_command
 from coreto.roles.jetstream.client import PatientClient
-from coreto.roles.jetstream.offline import NoStreamError
-from coreto.roles.jetstream.problems import ProblemFilter
+from coreto.roles.jetstream.offline import RUNNING, NoStreamError
+from coreto.roles.jetstream.problems import REPORT_DELAYS, ProblemFilter
 from coreto.texts import Sentence
 from tests.support.advice import advised, follow
 from tests.support.nats import Nats
@@ -30,7 +30,6 @@ from tests.support.waiting import wait_until
 pytestmark = pytest.mark.processes
 
 with_nats = needs("nats-server")
-further_trouble = pytest.mark.nightly("waits for deadlines; CI has an older stream, a removed message and a lost NATS")
 
 
 def after_following(run_cli, data, commands):
@@ -38,6 +37,13 @@ def after_following(run_cli, data, commands):
     said = "".join(follow(run_cli, command).stderr for command in commands)
     with chat(data, servers=1) as again:
         return again.history(), said
+
+
+@pytest.fixture(autouse=True)
+def _short_delays(monkeypatch):
+    """A single NATS server holds no elections, so a problem that it reports will last."""
+    monkeypatch.setattr("coreto.roles.jetstream.offline.RUNNING", RUNNING._replace(otherwise=0.5))
+    monkeypatch.setitem(REPORT_DELAYS, "stream_gap", 1.0)
 
 
 @pytest.fixture
@@ -72,7 +78,6 @@ def test_nats_stream_rolled_back_to_an_old_copy_is_reported_and_no_message_is_lo
         assert "reset" not in " ".join(one.notices)
 
 
-@further_trouble
 @with_nats
 def test_cluster_refuses_an_outdated_nats_stream_and_recovers_from_server_files(nats, data, run_cli):
     with chat(data, nats.url) as one:
@@ -96,7 +101,6 @@ def _has_stored(one, name, text):
     return any(text in file.read_bytes() for file in one.cluster.folder.server(name).glob("server.db*"))
 
 
-@further_trouble
 @with_nats
 def test_deleted_nats_stream_is_reported_and_not_recreated(nats, data, run_cli):
     with chat(data, nats.url, servers=1) as one:
@@ -161,7 +165,6 @@ def test_backup_erase_and_recover_suggest_moving_the_log_from_nats_to_disk(nats,
     assert after_following(run_cli, data, commands)[0] == ["kept"]
 
 
-@further_trouble
 @with_nats
 def test_suggested_commands_move_the_log_from_external_to_managed_nats(nats, data, run_cli):
     with chat(data, nats.url, servers=1) as one:

@@ -12,6 +12,7 @@ from coreto.launcher.config.role_config import RoleConfig
 from tests.faults.effects.observed_cluster import COORDINATOR, FOLLOWER, JOINED, SERVERS, observed_cluster
 from tests.faults.effects.table import LINKS, ROLES, TABLE, TARGETS
 from tests.support.tools import needs
+from tests.support.variants import marked
 from tests.support.waiting import wait_until
 
 READING_COMMANDS = {
@@ -83,8 +84,16 @@ def test_fault_command_takes_effect_on_a_role_in_another_process(observed, row):
     row.check(observed, *row.targets)
 
 
-@pytest.mark.nightly("a third setup; CI kills, pauses and cuts joined servers in tests/launcher/lab")
-@pytest.mark.parametrize("row", SERVER_ROWS, ids=name_of)
+@pytest.mark.parametrize(
+    "row",
+    marked(
+        SERVER_ROWS,
+        pytest.mark.nightly("CI runs this row on threads, and a fault of a role, a link and a clock in this setup"),
+        but=["pause s2", "partition s3 s2", "skew s2"],
+        name=name_of,
+    ),
+    ids=name_of,
+)
 @pytest.mark.parametrize("shared_cluster", ["joined"], indirect=True)
 def test_fault_command_takes_effect_on_a_joined_server(observed, row):
     row.check(observed, *row.targets)

@@ -27,7 +27,7 @@ from tests.support.waiting import wait_applied, wait_until
 
 pytestmark = [pytest.mark.processes, needs("nats-server")]
 
-FAULTS = ("killed", "paused", "isolated", "unplugged", "slowed")
+TEMPORARY_FAULTS = ("paused", "isolated", "unplugged", "slowed")
 HARMLESS_PROBLEMS = {"", "stream_silent", "stream_unreachable"}
 
 
@@ -104,21 +104,48 @@ class Writers:
         wait_until(have_written, f"writes while {situation}", RECOVERY_SECONDS)
 
 
-def test_writes_and_replication_continue_while_the_coordinators_nats_server_is_isolated(tmp_path):
+@pytest.mark.parametrize(
+    "reaches_other_sites",
+    [True, pytest.param(False, marks=pytest.mark.nightly("the coordinator waits for a deadline"))],
+)
+def test_writes_and_replication_continue_while_the_coordinators_nats_server_is_isolated(
+    tmp_path, monkeypatch, reaches_other_sites
+):
+    """The coordinator uses another NATS server. If it reaches none, it tells the user, and gives way."""
+
+    def link_to_own_site(link, worker, context, urls, *others):
+        connect(link, worker, context, [urls[int(worker.name.removeprefix("s")) - 1]], *others)
+
+    connect = StreamLink.__init__
+    if not reaches_other_sites:
+        monkeypatch.setattr(StreamLink, "__init__", link_to_own_site)
     with NatsNetwork(tmp_path) as nats, chat_in(nats.urls) as cluster, client_of(cluster) as client:
         wait_replicated(nats.urls)
         with nats.isolated(nats.node_of_coordinator()):
             client.publish("ana", "geral", "still here")
-            assert history_of_every_server(cluster) == ["still here"]
+            if reaches_other_sites:
+                assert history_of_every_server(cluster) == ["still here"]
+            else:
+                wait_until(lambda: "stream_silent" in announced_problems(cluster), "the notice", RECOVERY_SECONDS)
+        assert history_of_every_server(cluster) == ["still here"]
         assert announced_problems(cluster) <= HARMLESS_PROBLEMS
 
 
-@pytest.mark.nightly("five faults, each of which may cause an election of NATS; CI isolates one server")
+@pytest.mark.parametrize(
+    "temporary_faults",
+    [
+        (),
+        pytest.param(
+            TEMPORARY_FAULTS, marks=pytest.mark.nightly("each may cause an election of NATS; CI has the kill")
+        ),
+    ],
+    ids=["kill", "every fault"],
+)
 @pytest.mark.parametrize("seed", range(repetitions(1)))
-def test_faults_of_one_nats_server_at_a_time_lose_nothing_and_do_not_stop_writes(tmp_path, seed):
+def test_faults_of_one_nats_server_at_a_time_lose_nothing_and_do_not_stop_writes(tmp_path, seed, temporary_faults):
     chance = random.Random(seed)
     # A kill comes last, because after a restart NATS 2.10 sometimes leaves the server out of the stream.
-    faults = [*chance.sample(FAULTS[1:], len(FAULTS) - 1), FAULTS[0]]
+    faults = [*chance.sample(temporary_faults, len(temporary_faults)), "killed"]
     with NatsNetwork(tmp_path) as nats, chat_in(nats.urls) as cluster:
         writers = Writers(cluster, seed)
         for fault in faults:
@@ -133,22 +160,6 @@ def test_faults_of_one_nats_server_at_a_time_lose_nothing_and_do_not_stop_writes
             assert len(set(history)) == len(history)
             for texts in writers.acknowledged:
                 assert [text for text in history if text in texts] == texts
-        assert announced_problems(cluster) <= HARMLESS_PROBLEMS
-
-
-@pytest.mark.nightly("waits for a deadline; CI tests the same rule in test_stream.py")
-def test_coordinator_that_reaches_only_an_isolated_nats_server_gives_way_to_another(tmp_path, monkeypatch):
-    def link_to_own_site(link, worker, context, urls, *others):
-        connect(link, worker, context, [urls[int(worker.name.removeprefix("s")) - 1]], *others)
-
-    connect = StreamLink.__init__
-    monkeypatch.setattr(StreamLink, "__init__", link_to_own_site)
-    with NatsNetwork(tmp_path) as nats, chat_in(nats.urls) as cluster, client_of(cluster) as client:
-        wait_replicated(nats.urls)
-        with nats.isolated(nats.node_of_coordinator()):
-            client.publish("ana", "geral", "still here")
-            wait_until(lambda: "stream_silent" in announced_problems(cluster), "the user is told", RECOVERY_SECONDS)
-        assert history_of_every_server(cluster) == ["still here"]
         assert announced_problems(cluster) <= HARMLESS_PROBLEMS
 
 

@@ -20,7 +20,7 @@ from coreto.launcher.offline.move_log import move_to_disk, move_to_stream
 from coreto.launcher.supervision.runner import StartError
 from coreto.net.sockets import make_context
 from tests.faults.crashable_cluster import CrashableCluster
-from tests.support.nats import RECOVERY_SECONDS, wait_replicated
+from tests.support.nats import RECOVERY_SECONDS, Nats, wait_replicated
 from tests.support.plain import PlainClient
 from tests.support.ports import free_port
 from tests.support.running import plan, running
@@ -35,6 +35,12 @@ SEED, USER = (
     "UDEDR3TYR5E3X2RI5W3VJBQUNX342IZSUOARMBT5EI3DL7WQWI2N6IWV",
 )
 """An nkey and its public part, made for this test."""
+
+
+@pytest.fixture
+def nats(tmp_path):
+    with Nats(tmp_path) as server:
+        yield server
 
 
 def streamed(folder):
@@ -105,14 +111,17 @@ def test_no_message_is_lost_when_the_coordinator_and_the_leader_of_the_stream_ar
 
 
 @needs("nats-server")
-@pytest.mark.nightly("a further fault; CI kills the leader of the stream, and pauses one NATS server")
-def test_message_is_stored_while_any_one_nats_server_is_paused(tmp_path):
+@pytest.mark.parametrize(
+    "pauses_leader", [False, pytest.param(True, marks=pytest.mark.nightly("an election of NATS takes up to 9 s"))]
+)
+def test_message_is_stored_while_any_one_nats_server_is_paused(tmp_path, pauses_leader):
     alone = msgspec.structs.replace(streamed(tmp_path / "data"), servers=1)
     with running(alone) as cluster, patient_client(cluster) as client:
         control = ControlClient(cluster.folder.control)
         client.login("ana")
-        wait_replicated(nats_addresses(cluster))
-        for name in NAMES:
+        leader = wait_replicated(nats_addresses(cluster))
+        followers = [name for name in NAMES if name != leader]
+        for name in NAMES if pauses_leader else followers[-1:]:
             control.ask(Pause(name))
             client.message("ana", "ana", f"without {name}")
             control.ask(Resume(name))
@@ -120,10 +129,13 @@ def test_message_is_stored_while_any_one_nats_server_is_paused(tmp_path):
 
 
 @needs("nats-server")
-@pytest.mark.nightly("a second move; CI moves a log between streams in test_nats_trouble.py")
-def test_moving_the_log_to_a_nats_stream_and_back_keeps_every_message(tmp_path):
+@pytest.mark.parametrize(
+    "is_own", [False, pytest.param(True, marks=pytest.mark.nightly("three NATS servers start three times; CI has one"))]
+)
+def test_moving_the_log_to_a_nats_stream_and_back_keeps_every_message(tmp_path, nats, is_own):
     data, said = tmp_path / "data", list[str]()
-    there, back = partial(move_to_stream, nats_urls=OWN, progress=quiet), partial(move_to_disk, progress=quiet)
+    urls = OWN if is_own else (nats.url,)
+    there, back = partial(move_to_stream, nats_urls=urls, progress=quiet), partial(move_to_disk, progress=quiet)
     for move in (None, there, back):
         if move is not None:
             with OfflineFolder(data) as offline:

@@ -164,8 +164,9 @@ def test_copy_of_a_live_cluster_is_refused_with_advice_on_separating_it(tmp_path
 
 
 @with_nats
-@pytest.mark.nightly("CI follows the advice for a copy on the same machine")
-@pytest.mark.parametrize("is_stream_lost", [False, True])
+@pytest.mark.parametrize(
+    "is_stream_lost", [False, pytest.param(True, marks=pytest.mark.nightly("CI keeps the stream"))]
+)
 def test_suggested_commands_restore_a_nats_backed_cluster_on_another_machine(
     tmp_path, live, copy, run_cli, monkeypatch, is_stream_lost
 ):
@@ -192,7 +193,6 @@ def test_suggested_commands_restore_a_nats_backed_cluster_on_another_machine(
 
 
 @with_nats
-@pytest.mark.nightly("waits until the refused request times out")
 def test_cluster_starts_with_a_warning_if_its_nats_account_cannot_update_the_stream(tmp_path, live):
     user = '{ user: u, password: p, permissions { publish { deny: "$JS.API.STREAM.UPDATE.*" } } }'
     with Nats(tmp_path, f"authorization {{ users: [{user}] }}", "u:p") as nats, chat(live, nats.url, servers=1) as one:

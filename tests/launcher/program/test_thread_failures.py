@@ -186,7 +186,7 @@ class Chat(Program):
         self.until(lambda: f"are in {channel}" in self.shown, "a command is answered")
 
 
-def fail_each_thread(start, folder, chooses=lambda name: True):
+def fail_each_thread(start, folder, chooses):
     """Return whether the program has outlived the failure, for each of its threads."""
     outlived, names, program = {}, None, None
     with ExitStack() as running:
@@ -216,10 +216,23 @@ def lab(tmp_path_factory):
         yield cluster
 
 
-@pytest.mark.nightly("starts a cluster for each thread; CI fails those of the proxy and of a child process")
-def test_network_enabled_cluster_survives_a_crash_in_any_role_thread(tmp_path, context):
-    outlived = fail_each_thread(lambda folder: Up(folder, context, "--bots", 1, *OPEN), tmp_path)
-    assert all(outlived[f"coreto-{name}"] for name in ("s1", "broker", "proxy", "reference", "journal", "page"))
+def chosen_threads(in_ci):
+    """Run a test for the threads whose names begin in one of these ways, and nightly for all."""
+    every = pytest.param("", marks=pytest.mark.nightly("the program starts again for most threads; CI fails a few"))
+    return pytest.mark.parametrize("prefixes", [in_ci, every], ids=["some", "all"])
+
+
+def chosen(prefixes, *names):
+    return {name for name in names if name.startswith(prefixes)}
+
+
+@chosen_threads(("coreto-keys", "coreto-journal"))
+def test_network_enabled_cluster_survives_a_crash_in_any_role_thread(tmp_path, context, prefixes):
+    outlived = fail_each_thread(
+        lambda folder: Up(folder, context, "--bots", 1, *OPEN), tmp_path, lambda name: name.startswith(prefixes)
+    )
+    roles = (f"coreto-{name}" for name in ("s1", "broker", "proxy", "reference", "journal", "page"))
+    assert all(outlived[name] for name in chosen(prefixes, *roles))
     assert not outlived["coreto-keys"]
 
 
@@ -229,15 +242,21 @@ def test_cluster_survives_a_thread_crash_with_various_startup_flags(tmp_path, co
     assert set(outlived.values()) == {True}
 
 
-@pytest.mark.nightly("starts a server for each thread; CI fails a few threads of a cluster")
-def test_thread_crash_in_a_joined_server_is_handled(tmp_path, context, lab):
-    outlived = fail_each_thread(lambda folder: Joined(folder, context, lab), tmp_path)
-    assert {"MainThread", "coreto-away", "coreto-away-reporting"} <= outlived.keys()
+@chosen_threads("coreto-away-reporting")
+def test_thread_crash_in_a_joined_server_is_handled(tmp_path, context, lab, prefixes):
+    outlived = fail_each_thread(
+        lambda folder: Joined(folder, context, lab), tmp_path, lambda name: name.startswith(prefixes)
+    )
+    assert chosen(prefixes, "MainThread", "coreto-away", "coreto-away-reporting") <= outlived.keys()
 
 
-@pytest.mark.nightly("starts a chat for each thread; CI fails a few threads of a cluster")
-def test_thread_crash_in_either_chat_prompt_is_handled(tmp_path, lab):
-    full = fail_each_thread(lambda folder: Chat(folder, lab), tmp_path)
-    plain = fail_each_thread(lambda folder: Chat(folder, lab, "--plain"), tmp_path, lambda name: name not in full)
-    assert {"MainThread", "coreto-inbox", "coreto-stdout", "prompt-chat_0"} <= full.keys()
-    assert {"coreto-stderr", "coreto-prompt-news"} <= plain.keys()
+@chosen_threads(("coreto-inbox", "coreto-prompt-news"))
+def test_thread_crash_in_either_chat_prompt_is_handled(tmp_path, lab, prefixes):
+    full = fail_each_thread(lambda folder: Chat(folder, lab), tmp_path, lambda name: name.startswith(prefixes))
+    plain = fail_each_thread(
+        lambda folder: Chat(folder, lab, "--plain"),
+        tmp_path,
+        lambda name: name.startswith(prefixes) and name not in full,
+    )
+    assert chosen(prefixes, "MainThread", "coreto-inbox", "coreto-stdout", "prompt-chat_0") <= full.keys()
+    assert chosen(prefixes, "coreto-stderr", "coreto-prompt-news") <= plain.keys()

@@ -3,6 +3,7 @@
 The change removes a rule of the protocol, or replaces a line of the scenario.
 """
 
+import re
 import threading
 
 import msgspec
@@ -113,55 +114,90 @@ def test_every_scenario_gives_its_expected_verdict(name):
     assert_valid(run(built_in(name)))
 
 
-class TestWithoutARule:
-    """Scenarios that run without one rule of the protocol."""
+def do_nothing(*_arguments):
+    pass
 
-    def test_repeated_request_that_takes_effect_twice_makes_a_run_invalid(self, monkeypatch, soon):
-        def once(self, index, entry, command, execute):
-            return execute(index, entry, command)
 
-        monkeypatch.setattr(Deduplicator, "_execute_once", once)
-        finding = assert_broken(run(built_in("duplicate-requests")), "once")
-        assert "is stored more than once" in finding.what
+def execute_again(_deduplicator, index, entry, command, execute):
+    return execute(index, entry, command)
 
-    def test_ignored_lamport_timestamps_make_a_run_invalid(self, monkeypatch, soon):
-        monkeypatch.setattr(Lamport, "receive", lambda self, value: None)
-        assert_broken(run(built_in("first-election")), "monitored")
 
-    @further_rule
-    def test_clocks_that_ignore_their_correction_make_a_run_invalid(self, monkeypatch, soon):
-        monkeypatch.setattr(ClockFollower, "on_adjust", lambda self, message, now: None)
-        scenario = altered(
-            "clocks-and-a-liar", 'event = { event = "clock_corrected", name = "{second}", how = "step" }', "seconds = 1"
-        )
-        finding = assert_broken(run(scenario), "clocks")
-        assert finding.message in ("s1", "s2", "s3")
+def without_waiting_for_the_correction(name):
+    return altered(name, 'event = { event = "clock_corrected", name = "{second}", how = "step" }', "seconds = 1")
 
-    @further_rule
-    def test_missing_message_that_is_not_fetched_from_history_makes_a_run_invalid(self, monkeypatch, soon):
-        monkeypatch.setattr(InboxWorker, "_send_fetch", lambda self, askers, now: None)
-        finding = assert_broken(run(built_in("slow-joiner")), "heard")
-        assert "never received" in finding.what
+
+@pytest.mark.parametrize(
+    ("removal", "read", "name", "rule", "pattern"),
+    [
+        (
+            (Deduplicator, "_execute_once", execute_again),
+            built_in,
+            "duplicate-requests",
+            "once",
+            "is stored more than once",
+        ),
+        ((Lamport, "receive", do_nothing), built_in, "first-election", "monitored", ""),
+        pytest.param(
+            (ClockFollower, "on_adjust", do_nothing),
+            without_waiting_for_the_correction,
+            "clocks-and-a-liar",
+            "clocks",
+            "^s[123]: ",
+            marks=further_rule,
+        ),
+        pytest.param(
+            (InboxWorker, "_send_fetch", do_nothing),
+            built_in,
+            "slow-joiner",
+            "heard",
+            "never received",
+            marks=further_rule,
+        ),
+    ],
+    ids=["deduplication", "Lamport", "clock correction", "fetching history"],
+)
+def test_run_without_one_rule_of_the_protocol_is_invalid(monkeypatch, soon, removal, read, name, rule, pattern):
+    monkeypatch.setattr(*removal)
+    finding = assert_broken(run(read(name)), rule)
+    assert re.search(pattern, f"{finding.message}: {finding.what}")
+
+
+def altered_and_short(name, old, new):
+    """Return an altered scenario with short time limits after the altered step. The earlier ones must succeed."""
+    scenario = altered(name, old, new)
+    pairs = zip(scenario.steps, built_in(name).steps, strict=True)
+    kept = next((number for number, (step, original) in enumerate(pairs, 1) if step != original), 0)
+    shortened = (msgspec.structs.replace(step, deadline=4.0) for step in scenario.steps[kept:])
+    return msgspec.structs.replace(scenario, steps=(*scenario.steps[:kept], *shortened))
 
 
 class TestWithOneLineChanged:
     """Scenarios with one changed line."""
 
-    @waits_in_vain
-    def test_partition_that_is_never_healed_makes_a_run_invalid(self, soon):
-        scenario = altered_and_short("split-brain", 'do = ["/heal"]', "seconds = 0.1")
-        finding = assert_broken(run(scenario), "caught_up")
-        assert "lacks the message" in finding.what
-
-    @waits_in_vain
-    def test_lost_majority_makes_a_run_invalid(self, soon):
-        scenario = altered_and_short("no-majority", 'do = ["/restart {third}"]', "")
-        finding = assert_broken(run(scenario), "progress")
-        assert finding.message
-
-    def test_missing_expected_event_makes_a_run_invalid(self, soon):
-        scenario = altered("first-election", 'event = "announced"\nname = "{first}"', 'event = "halted"')
-        assert_broken(run(scenario), "happened")
+    @pytest.mark.parametrize(
+        ("alter", "name", "old", "new", "rule", "words"),
+        [
+            (altered, "first-election", 'event = "announced"\nname = "{first}"', 'event = "halted"', "happened", ""),
+            pytest.param(
+                altered_and_short,
+                "split-brain",
+                'do = ["/heal"]',
+                "seconds = 0.1",
+                "caught_up",
+                "lacks the message",
+                marks=waits_in_vain,
+            ),
+            pytest.param(
+                altered_and_short, "no-majority", 'do = ["/restart {third}"]', "", "progress", "", marks=waits_in_vain
+            ),
+            pytest.param(
+                altered_and_short, "coordinator-killed", 'do = ["/kill {first}"]', "", "steps", "", marks=waits_in_vain
+            ),
+        ],
+        ids=["event", "healing", "majority", "condition of a step"],
+    )
+    def test_run_is_invalid_and_names_what_never_came(self, alter, name, old, new, rule, words, soon):
+        assert words in assert_broken(run(alter(name, old, new)), rule).what
 
     def test_forbidden_event_makes_a_run_invalid(self, soon):
         scenario = altered(
@@ -188,20 +224,6 @@ class TestWithOneLineChanged:
     )
     def test_run_is_invalid_if_a_changed_scenario_line_prevents_the_expected_outcome(self, name, old, new, rule, soon):
         assert_not_as_wanted(run(altered_and_short(name, old, new)), rule)
-
-    @waits_in_vain
-    def test_run_is_invalid_if_the_condition_of_a_step_is_never_met(self, soon):
-        scenario = altered_and_short("coordinator-killed", 'do = ["/kill {first}"]', "")
-        assert_broken(run(scenario), "steps")
-
-
-def altered_and_short(name, old, new):
-    """Return an altered scenario with short time limits after the altered step. The earlier ones must succeed."""
-    scenario = altered(name, old, new)
-    pairs = zip(scenario.steps, built_in(name).steps, strict=True)
-    kept = next((number for number, (step, original) in enumerate(pairs, 1) if step != original), 0)
-    shortened = (msgspec.structs.replace(step, deadline=4.0) for step in scenario.steps[kept:])
-    return msgspec.structs.replace(scenario, steps=(*scenario.steps[:kept], *shortened))
 
 
 # Unknown.
