@@ -9,7 +9,7 @@ from tests.networks.room import NAME_QUESTION, SECONDS
 from tests.support.advice import advised
 from tests.support.waiting import wait_until
 
-further_take_over = pytest.mark.nightly("a further take-over; CI has that of test_lab_manual.py")
+whole_lab = pytest.mark.nightly("a take-over needs a new lab of four machines, which wait for real timeouts")
 
 pytestmark = pytest.mark.timeout(900)
 
@@ -22,7 +22,7 @@ def lab(room):
     return room
 
 
-@further_take_over
+@whole_lab
 def test_no_message_is_lost_when_a_replaced_first_machine_comes_back(lab):
     codes = lab.saved_codes()
     chat = lab.chat(lab.first)
@@ -69,7 +69,7 @@ def test_no_message_is_lost_when_a_replaced_first_machine_comes_back(lab):
     assert [folder.name for folder in (lab.second.home / "coreto/servers").iterdir()] == ["s4"]
 
 
-@further_take_over
+@whole_lab
 def test_protected_names_and_teacher_rights_survive_replacing_the_first_machine(room):
     room.start_teacher("--servers", "1").shows("You are in geral")
     room.teacher.type("/invite terminal", NAME_QUESTION)
@@ -96,7 +96,7 @@ def test_protected_names_and_teacher_rights_survive_replacing_the_first_machine(
     room.third.open("chat", "--plain", "--host", room.second.address, "--user", "ana").shows("You are in geral")
 
 
-@pytest.mark.nightly("a further second day; CI has that of test_lab_manual.py")
+@pytest.mark.nightly("starts a lab of three machines twice, and waits for a real hand-over")
 def test_first_machine_started_before_the_others_lists_the_servers_it_is_waiting_for(lab):
     lab.write(lab.teacher)
     for machine in (lab.third, lab.second, lab.first):
@@ -123,7 +123,7 @@ def test_first_machine_started_before_the_others_lists_the_servers_it_is_waiting
     )
 
 
-@pytest.mark.nightly("waits until a server gives the first machine up")
+@pytest.mark.nightly("a server process gives its first machine up only after ten real seconds")
 def test_server_suggests_a_takeover_only_while_the_first_machine_is_unreachable(room):
     room.start_teacher("--servers", "1").shows("You are in geral")
     room.add_servers()
@@ -135,7 +135,7 @@ def test_server_suggests_a_takeover_only_while_the_first_machine_is_unreachable(
     window.shows(r"(?s)--take-over.*is responding again: do not replace it")
 
 
-@further_take_over
+@whole_lab
 def test_commands_that_a_server_suggests_replace_a_lost_first_machine(lab):
     codes = lab.saved_codes()
     lab.write(lab.teacher)
@@ -148,7 +148,7 @@ def test_commands_that_a_server_suggests_replace_a_lost_first_machine(lab):
     lab.check_history(lab.third, lab.student.address)
 
 
-@further_take_over
+@whole_lab
 def test_join_code_alone_cannot_move_servers_or_grant_rights(lab):
     student = lab.student.open("up", "--plain", "--take-over", lab.second.address, *lab.joining[2:])
     student.shows("the servers won't switch over automatically")
@@ -160,7 +160,7 @@ def test_join_code_alone_cannot_move_servers_or_grant_rights(lab):
     assert not any("has switched to it" in machine.running[0].text for machine in lab.servers.values())
 
 
-@further_take_over
+@whole_lab
 def test_lab_can_be_taken_over_without_the_teacher_code_and_then_taken_back(lab):
     def move_servers(first):
         for name, machine in lab.servers.items():

@@ -17,7 +17,7 @@ from tests.support.waiting import wait_until
 
 pytestmark = [
     pytest.mark.timeout(900),
-    nightly_unless_repeated("further journeys; CI follows the manual in test_lab_manual.py"),
+    nightly_unless_repeated("each journey builds a lab of four machines, and waits out its outages"),
 ]
 
 ARRANGEMENTS = ("voters", "learners", "roles", "laptop")

@@ -88,7 +88,7 @@ def hosts():
             pytest.skip(f"this kernel makes no network namespaces for us: {error}")
 
 
-@pytest.mark.nightly("a further lab; CI follows the manual in test_lab_manual.py")
+@pytest.mark.nightly("a command that is typed too early reports it only after a real timeout")
 @pytest.mark.parametrize("seed", range(ORDERS))
 def test_commands_on_the_lab_page_succeed_in_any_order(hosts, tmp_path, seed):
     lab = Lab(hosts, tmp_path)

@@ -90,7 +90,7 @@ def room(tmp_path):
         yield made
 
 
-@pytest.mark.nightly("a further lab; CI follows the manual in test_lab_manual.py")
+@pytest.mark.nightly("needs five machines, and waits until a server notices its pulled cable")
 def test_lesson_can_be_completed_on_five_machines(room):
     assert room.hosts.inside(TEACHER, lambda: own_host(INTERNET)) == room.hosts.address(TEACHER), "without internet"
     for name in SERVERS:

@@ -45,7 +45,7 @@ def give(*names):
     return lessons
 
 
-@pytest.mark.nightly("a lesson on three machines; CI gives lessons on one")
+@pytest.mark.nightly("needs three machines, a browser and eight students for a whole lesson")
 def test_partition_lesson_shows_correct_answers_with_two_learners(tmp_path):
     teach("two-learners", tmp_path, give("partition"))
 
@@ -72,7 +72,7 @@ def test_every_lesson_matches_the_journal_in_every_lab_setup(kind, names, tmp_pa
     teach(kind, tmp_path, give(*names))
 
 
-@pytest.mark.nightly("a lesson on three machines; CI gives lessons on one")
+@pytest.mark.nightly("needs a real cable, three machines and a browser for a whole lesson")
 def test_failover_lesson_accepts_unplugging_the_coordinator_instead_of_killing_it(tmp_path):
     def lesson(hosts, room, prof, _students):
         page = prof.page

@@ -40,7 +40,7 @@ def _isolation(hosts):
         missing("namespaces for mounts and processes (they need Linux, root and unshare)")
 
 
-@nightly_unless_repeated("CI operates the lab of the manual")
+@nightly_unless_repeated("each trial builds a lab, and lets it settle after every step")
 @pytest.mark.timeout(1800)
 @pytest.mark.usefixtures("_isolation")
 def test_lab_keeps_its_guarantees_through_random_failures(tmp_path):
@@ -57,7 +57,7 @@ def test_lab_keeps_its_guarantees_through_random_failures(tmp_path):
 @needs("node")
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("_isolation")
-@pytest.mark.nightly("a second journey in namespaces; CI operates the lab of the manual, and replays a story")
+@pytest.mark.nightly("needs a laptop with terminals and a page, which settle after every step")
 def test_status_displays_match_the_real_state_during_and_after_a_follower_crash(tmp_path):
     outcome = replay(tmp_path, ["laptop", "inject s1 kill"], ONLY_SCREENS)
     assert not outcome.promise, outcome.report()

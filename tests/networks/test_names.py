@@ -14,7 +14,7 @@ pytestmark = pytest.mark.timeout(600)
 GRADE = "minha nota foi 3"
 
 
-@pytest.mark.nightly("a further lab with browsers; CI protects and mutes names in tests/commands/names")
+@pytest.mark.nightly("needs three browsers on machines whose addresses change")
 def test_protected_names_prevent_impersonation_and_recover_after_an_address_change(room, browser):
     with ExitStack() as stack:
         proxies = {machine: stack.enter_context(proxy_on(machine, room)) for machine in room.machines}

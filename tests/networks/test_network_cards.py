@@ -21,7 +21,7 @@ def invited_host(room, choice=""):
     return host
 
 
-@pytest.mark.nightly("four starts in network namespaces")
+@pytest.mark.nightly("what a laptop remembers shows only over four starts, each with other network cards")
 def test_chosen_card_is_remembered_but_not_a_virtual_one_that_was_used_offline(room):
     laptop = room.first
     add_card(laptop, "vboxnet0", "192.168.56.1")

@@ -13,7 +13,7 @@ from tests.support.presenting import act, wait_until_idle
 pytestmark = pytest.mark.timeout(600)
 
 
-@pytest.mark.nightly("a further lab with browsers; CI has these screens on loopback")
+@pytest.mark.nightly("needs four browsers, each on a machine with its own address")
 def test_muting_one_phone_leaves_the_other_alone_and_the_screen_follows_the_lesson(room, browser):
     with ExitStack() as stack:
         proxies = {machine: stack.enter_context(proxy_on(machine, room)) for machine in room.machines}

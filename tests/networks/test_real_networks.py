@@ -53,7 +53,7 @@ def wait_back(lab: Lab, name: str, what: str) -> None:
     wait_until(lambda: lab.coordinator() and lab.status(name), f"{what}: it is over", SETTLED_SECONDS)
 
 
-@pytest.mark.nightly("lets six faults of a real network last for seconds each; CI injects them")
+@pytest.mark.nightly("the kernel's faults must outlast real elections, in a lab of four machines")
 def test_cluster_recovers_from_every_network_fault_without_losing_messages(lab):
     writer = Writer(lab)
     writer.start()
@@ -119,7 +119,7 @@ def test_learners_join_and_leave_without_an_election(lab):
     wait_until(lambda: learning() == [], "they said that they leave", SETTLED_SECONDS)
 
 
-@pytest.mark.nightly("a further lab; CI moves servers in the simulator, and the first machine in a lab")
+@pytest.mark.nightly("connections to an old address end only by real timeouts, in a lab of four machines")
 def test_servers_find_each_other_after_their_addresses_have_changed(lab):
     """Two of three servers change together: they run, but have no majority."""
     coordinator = lab.coordinator()

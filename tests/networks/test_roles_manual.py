@@ -140,8 +140,11 @@ def test_separate_roles_work_from_one_address_with_a_teacher_and_tell_of_an_elec
     assert not [text for text in room.acknowledged for name in lab.commands if text in lab.windows[name].text]
 
 
-@pytest.mark.nightly("CI tests the notices with plain sockets")
-@pytest.mark.parametrize("wrong_flags", [("--no-key",), ("--join", "OTHER")], ids=["no key", "other key"])
+@pytest.mark.parametrize(
+    "wrong_flags",
+    [pytest.param(("--no-key",), marks=pytest.mark.nightly("CI has another key")), ("--join", "OTHER")],
+    ids=["no key", "other key"],
+)
 def test_proxy_with_the_wrong_key_is_reported_and_works_once_it_is_restarted(room, wrong_flags):
     code, other_code = (machine.does("key").split()[0] for machine in (room.first, room.second))
     opened = ("--listen", "0.0.0.0", "--join", code)

@@ -16,7 +16,7 @@ WAIT = {"timeout": SECONDS * 1000}
 ADDRESS = r"http://127\S+#k=(\S+)\s"
 
 
-@pytest.mark.nightly("a further lab with a browser, which waits for a minute")
+@pytest.mark.nightly("starts a lab of three machines twice, and a browser waits for its timeouts")
 @needs("chromium")
 def test_web_interface_can_enable_network_access_and_lists_missing_voters(room, tmp_path):
     def teach():

@@ -84,7 +84,7 @@ def opens_chat(phone, peer):
     phone.is_in(f"@ {peer}")
 
 
-@pytest.mark.nightly("three weeks of thirty names; CI admits a device in tests/commands/names")
+@pytest.mark.nightly("its subject is a crowd: thirty students, five browsers and three starts")
 def test_thirty_students_recover_their_names_at_once_without_exposing_private_messages(room, browser):
     with ExitStack() as stack:
         proxies = {machine: stack.enter_context(proxy_on(machine, room)) for machine in room.machines}

@@ -122,7 +122,7 @@ def break_and_mend(seed, hosts, room, prof):
     expect(page.locator(".fault.unknown")).to_have_count(0)
 
 
-@nightly_unless_repeated("reads every tab in a lab with pulled cables, for most of a minute")
+@nightly_unless_repeated("a pulled cable shows only after real timeouts, in a lab with a browser")
 def test_web_interface_never_shows_an_unplugged_server_as_working(tmp_path):
     def on_teachers_machine():
         with lesson_room(tmp_path, hosts, are_voters=True) as room, chromium() as browser, windows(browser) as window:
