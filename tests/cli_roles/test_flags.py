@@ -5,6 +5,7 @@ import socket
 
 import pytest
 
+from tests.support.in_process import run_here
 from tests.support.program import run
 
 pytestmark = pytest.mark.processes
@@ -75,14 +76,14 @@ def test_error_for_a_mistyped_code_says_where_the_code_is_shown(run_cli, flag, s
 
 @pytest.mark.parametrize("command", ["reference", "broker", "proxy", "server", "chat", "bot", "pub", "sub", "admin"])
 def test_every_command_has_help_in_both_languages(command):
-    english, portuguese = run(command, "--help", "--lang", "en"), run(command, "--lang=pt", "--help")
+    english, portuguese = run_here(command, "--help", "--lang", "en"), run_here(command, "--lang=pt", "--help")
     assert (english.returncode, portuguese.returncode) == (0, 0)
     assert english.stdout != portuguese.stdout
     assert "--steered" not in english.stdout
 
 
 def test_usage_error_is_json_if_json_was_requested():
-    finished = run("admin", "set-clock", "--json", "--server", "1", "--time", "teatime")
+    finished = run_here("admin", "set-clock", "--json", "--server", "1", "--time", "teatime")
     assert finished.returncode == 2
     told = json.loads(finished.stdout)
     assert told["status"] == 2
@@ -99,7 +100,7 @@ def test_usage_error_is_json_if_json_was_requested():
     ],
 )
 def test_server_that_others_cannot_reach_does_not_start(tmp_path, flag, value, wanted):
-    finished = run("server", "--name", "a", flag, value, "--data", tmp_path / "a")
+    finished = run_here("server", "--name", "a", flag, value, "--data", tmp_path / "a")
     assert finished.returncode == 2
     assert wanted in finished.stderr
     assert not (tmp_path / "a").exists()
@@ -149,14 +150,14 @@ def test_error_names_the_port_and_the_flag_to_change_if_the_port_is_in_use(tmp_p
     ids=" ".join,
 )
 def test_missing_cluster_gives_a_clear_error_and_exit_status_4(arguments):
-    finished = run(*arguments)
+    finished = run_here(*arguments)
     assert finished.returncode == 4
     assert NOBODY in finished.stderr
     assert "Traceback" not in finished.stderr
 
 
 def test_errors_are_json_if_json_was_requested():
-    finished = run("admin", "list", "--reference", NOBODY, "--json")
+    finished = run_here("admin", "list", "--reference", NOBODY, "--json")
     assert finished.returncode == 4
     assert json.loads(finished.stdout)["status"] == 4
 
@@ -177,7 +178,7 @@ def test_error_for_an_invalid_environment_variable_names_the_variable(monkeypatc
 
 
 def test_unreadable_script_gives_a_clear_error(tmp_path):
-    finished = run("chat", "--script", tmp_path / "nowhere")
+    finished = run_here("chat", "--script", tmp_path / "nowhere")
     assert finished.returncode == 1
     assert "nowhere" in finished.stderr
     assert "Traceback" not in finished.stderr

@@ -9,6 +9,7 @@ from datetime import datetime
 import pytest
 import zmq
 
+from tests.support.in_process import run_here
 from tests.support.program import run
 from tests.support.roles import Role
 from tests.support.waiting import wait_until
@@ -134,7 +135,7 @@ def test_coreto_sub_prints_publications_as_json(process_cluster, tmp_path):
         listener.wait_said("Receiving publications")
 
         def heard():
-            run("pub", "rua", "oi", "--proxy", process_cluster.xsub)
+            run_here("pub", "rua", "oi", "--proxy", process_cluster.xsub)
             return published()
 
         def published():
@@ -236,7 +237,7 @@ def test_announce_command_reports_that_it_does_not_change_the_coordinator(proces
 
 
 def test_flags_are_accepted_before_the_name_of_an_admin_command(process_cluster):
-    finished = run("admin", "--json", "--reference", process_cluster.reference, "list")
+    finished = run_here("admin", "--json", "--reference", process_cluster.reference, "list")
     assert len(data(finished)["servers"]) == 3
 
 

@@ -9,9 +9,10 @@ from typing import Self
 
 import zmq
 
+from tests.support.in_process import run_here
 from tests.support.plain import Map, NoAnswerError, PlainClient
 from tests.support.ports import free_base_port
-from tests.support.program import COMMAND, END_SECONDS, Finished, environment, run, send_signal
+from tests.support.program import COMMAND, END_SECONDS, Finished, environment, send_signal
 from tests.support.waiting import wait_until
 
 SAID_SECONDS = 60.0
@@ -158,9 +159,9 @@ class ProcessCluster(Layout):
 
     def admin(self, *arguments: str) -> Finished:
         """Run `coreto admin` for this cluster."""
-        return run("admin", *arguments, "--reference", self.reference, "--proxy", self.xsub)
+        return run_here("admin", *arguments, "--reference", self.reference, "--proxy", self.xsub)
 
     def chat(self, commands: str, *arguments: str) -> Finished:
         """Run `coreto chat` in this cluster with commands on standard input."""
         address_flags = ["--broker", self.frontend, "--proxy-sub", self.xpub, "--reference", self.reference]
-        return run("chat", *address_flags, *arguments, commands=commands)
+        return run_here("chat", *address_flags, *arguments, commands=commands)

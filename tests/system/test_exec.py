@@ -9,6 +9,7 @@ from coreto import Client
 from coreto.cli import main
 from coreto.commands.chat.saved_users import FileMemory
 from coreto.commands.interpreter.execute import execute_alone
+from tests.support.in_process import run_here
 from tests.support.program import Finished, run
 from tests.support.waiting import wait_until
 
@@ -157,24 +158,24 @@ def test_exit_status_shows_whether_a_cluster_is_healthy(cluster):
     folder = cluster.ready[FOLDER]
 
     def is_copied():
-        servers = json.loads(run("status", "--json", "--data", folder).stdout)["servers"]
+        servers = json.loads(run_here("status", "--json", "--data", folder).stdout)["servers"]
         return not any(server["behind"] for server in servers)
 
     wait_until(is_copied, "every server has the writes of the earlier tests")
-    well = run("status", "--lang", "en", "--data", folder)
+    well = run_here("status", "--lang", "en", "--data", folder)
     assert well.returncode == 0
     assert re.fullmatch(r"The chat works: 3 of 3 servers .* All 3 have the whole log\.", well.stdout.splitlines()[0])
-    assert json.loads(run("status", "--json", "--data", folder).stdout)["problems"] == []
-    run("exec", "--data", folder, "pause s1")
-    paused = run("status", "--lang", "en", "--data", folder)
-    run("exec", "--data", folder, "resume s1")
+    assert json.loads(run_here("status", "--json", "--data", folder).stdout)["problems"] == []
+    run_here("exec", "--data", folder, "pause s1")
+    paused = run_here("status", "--lang", "en", "--data", folder)
+    run_here("exec", "--data", folder, "resume s1")
     assert paused.returncode == 1
     assert paused.stdout.startswith("The chat works: 2 of 3 servers are a majority. One more failure will stop it.")
     assert re.search(r"s1 +voter +paused", paused.stdout)
 
 
 def test_status_command_exits_with_4_if_there_is_no_cluster(tmp_path):
-    assert run("status", "--data", tmp_path).returncode == 4
+    assert run_here("status", "--data", tmp_path).returncode == 4
 
 
 def test_watch_command_keeps_the_previous_result_until_it_has_the_next_one(run_cli, cluster, capsys, monkeypatch):

@@ -11,6 +11,7 @@ from coreto.cli.launch.up_description import with_free_ports
 from coreto.cli.parser import parse
 from coreto.launcher.config import addresses
 from coreto.launcher.data.folder import DataFolder
+from tests.support.in_process import run_here
 from tests.support.ports import accepts, free_base_port
 from tests.support.program import END_SECONDS, run, start
 from tests.support.systems import needs_loopback_addresses
@@ -23,11 +24,11 @@ pytestmark = pytest.mark.processes
 def test_commands_find_the_cluster_of_a_folder_at_its_own_address_and_ports(new_cluster, tmp_path):
     data = tmp_path / "data"
     with new_cluster("--data", data, "--listen", "127.0.0.2", "--servers", "2"):
-        assert len(json.loads(run("members", "--json", "--data", data).stdout)["members"]) == 2
-        assert run("remove", "s1", "--data", data).returncode == 0
-        assert run("admin", "list", "--data", data).returncode == 0
-        assert run("chat", "--data", data, commands="/login ana").returncode == 0
-    stopped = run("promote", "s1", "--data", data)
+        assert len(json.loads(run_here("members", "--json", "--data", data).stdout)["members"]) == 2
+        assert run_here("remove", "s1", "--data", data).returncode == 0
+        assert run_here("admin", "list", "--data", data).returncode == 0
+        assert run_here("chat", "--data", data, commands="/login ana").returncode == 0
+    stopped = run_here("promote", "s1", "--data", data)
     assert (stopped.returncode, "No cluster is running" in stopped.stderr) == (1, True)
 
 

@@ -12,6 +12,7 @@ from contextlib import ExitStack
 import pytest
 
 from coreto import __version__
+from tests.support.in_process import run_here
 from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.ports import accepts, free_base_port
 from tests.support.program import END_SECONDS, run, start
@@ -77,7 +78,7 @@ def test_version_is_printed():
     ids=" ".join,
 )
 def test_usage_error_is_explained(arguments):
-    finished = run(*arguments)
+    finished = run_here(*arguments)
     assert finished.returncode == 2
     assert arguments[-1] in finished.stderr
     assert "Traceback" not in finished.stderr

@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from coreto.cli.parser import build
+from tests.support.in_process import run_here
 from tests.support.program import run
 from tests.support.shell_commands import levels
 from tests.support.tools import needs
@@ -30,7 +31,7 @@ def folder(tmp_path_factory):
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish", "powershell"])
 def test_completion_script_contains_every_command_and_flag_that_is_not_hidden(shell):
-    printed = run("completion", shell)
+    printed = run_here("completion", shell)
     assert (printed.returncode, printed.stderr) == (0, "")
     for level in levels(build()[0]):
         for name in [*level.commands, *(flag.name for flag in level.flags if flag.name)]:
@@ -66,13 +67,13 @@ def test_bash_completes_commands_flags_and_files(folder, typed, offered):
 @needs("zsh")
 @pytest.mark.parametrize("language", ["en", "pt"])
 def test_zsh_completion_script_loads_without_errors(language, tmp_path):
-    (tmp_path / "completion").write_text(run("completion", "zsh", "--lang", language).stdout, "utf-8")
+    (tmp_path / "completion").write_text(run_here("completion", "zsh", "--lang", language).stdout, "utf-8")
     script = 'autoload -U compinit; compinit -u -D; eval "$(cat completion)"; $precmd_functions; print $_comps[coreto]'
     done = subprocess.run(["zsh", "-fc", script], cwd=tmp_path, capture_output=True, text=True, check=True)
     assert (done.stdout.strip(), done.stderr) == ("_shtab_coreto", "")
 
 
 def test_an_unknown_shell_is_a_usage_error():
-    done = run("completion", "tcsh")
+    done = run_here("completion", "tcsh")
     assert done.returncode == 2
     assert "bash" in done.stderr

@@ -10,6 +10,7 @@ from coreto.output.markdown import COLUMNS_MAX, markdown_lines
 from coreto.teaching import manual
 from coreto.teaching.manual import chapters, documents, questions
 from coreto.wire.names import comparable
+from tests.support.in_process import run_here
 from tests.support.program import run
 
 pytestmark = pytest.mark.processes
@@ -21,7 +22,7 @@ TYPED = re.compile(r"^> (/.+?)(?: {2,}.*)?$", re.MULTILINE)
 
 @pytest.mark.parametrize(("language", "title"), [("en", "Installation and usage"), ("pt", "Dez minutos")])
 def test_guide_lists_its_chapters_in_the_users_language(language, title):
-    finished = run("guide", "--lang", language)
+    finished = run_here("guide", "--lang", language)
     assert finished.returncode == 0
     assert title in finished.stdout
 
@@ -40,21 +41,21 @@ def test_each_item_of_a_numbered_list_begins_a_line():
 
 
 def test_question_sheet_of_a_lesson_contains_no_answers():
-    sheet = run("guide", "first-chat", "--sheet", "--lang", "en").stdout
+    sheet = run_here("guide", "first-chat", "--sheet", "--lang", "en").stdout
     assert "1. Which server is the coordinator?" in sheet
     assert "highest rank" not in sheet
 
 
 @pytest.mark.parametrize("words", [["xylophone"], ["glossary", "--sheet"]], ids=" ".join)
 def test_unknown_chapter_gives_a_one_sentence_error(words):
-    finished = run("guide", *words)
+    finished = run_here("guide", *words)
     assert finished.returncode == 2
     assert finished.stderr.count("\n") == 1
 
 
 def test_list_is_grouped_as_the_index_is():
     index = PAGES["en/README.md"].decode()
-    rows = json.loads(run("guide", "--json", "--lang", "en").stdout)["rows"]
+    rows = json.loads(run_here("guide", "--json", "--lang", "en").stdout)["rows"]
     assert list(dict.fromkeys(row["section"] for row in rows)) == re.findall(r"(?m)^## (.+)", index)
     assert {row["section"] for row in rows if row["name"] in ("lessons", "failover", "lab")} == {"Teach"}
 
@@ -64,25 +65,25 @@ def test_list_is_grouped_as_the_index_is():
     [("Node", "en", "node-protocol"), ("starter", "en", "protocol"), ("glossario", "pt", "glossary")],
 )
 def test_word_that_is_no_chapter_lists_the_chapters_that_mention_it(word, language, best):
-    finished = run("guide", word, "--lang", language)
+    finished = run_here("guide", word, "--lang", language)
     assert finished.returncode == 2
     assert finished.stderr.splitlines()[1].split()[:3] == ["coreto", "guide", best]
     assert comparable(word) in comparable(finished.stderr.splitlines()[1])
-    answer = json.loads(run("guide", word, "--lang", language, "--json").stdout)
+    answer = json.loads(run_here("guide", word, "--lang", language, "--json").stdout)
     assert (answer["status"], answer["matches"][0], word in answer["error"]) == (2, best, True)
 
 
 def test_link_names_the_chapter_or_file_that_it_leads_to():
-    page = " ".join(run("guide", "protocol", "--lang", "en").stdout.split())
+    page = " ".join(run_here("guide", "protocol", "--lang", "en").stdout.split())
     assert "(file protocol/starters)" in page
     assert "(chapter by-hand)" in page
     assert page.endswith("To get these files, run `coreto guide --save FOLDER`.")
-    assert "(capítulo na-mao)" in " ".join(run("guide", "protocol", "--lang", "pt").stdout.split())
+    assert "(capítulo na-mao)" in " ".join(run_here("guide", "protocol", "--lang", "pt").stdout.split())
 
 
 def test_saved_guide_contains_every_page_and_the_question_sheets(tmp_path):
     folder = tmp_path / "course"
-    assert json.loads(run("guide", "--save", folder, "--json").stdout) == {"file": str(folder / "README.md")}
+    assert json.loads(run_here("guide", "--save", folder, "--json").stdout) == {"file": str(folder / "README.md")}
     linking_pages = [*LESSONS, *(path for path in PAGES if "/exercises/" in path)]
     relinked = {path: PAGES[path].replace(b"(../../../app/", b"(../../app/") for path in linking_pages}
     assert {path: (folder / path).read_bytes() for path in PAGES} == PAGES | relinked
@@ -91,7 +92,7 @@ def test_saved_guide_contains_every_page_and_the_question_sheets(tmp_path):
 
 def test_guide_is_not_saved_into_a_folder_with_other_files(tmp_path):
     (tmp_path / "README.md").write_text("mine")
-    assert run("guide", "--save", tmp_path).returncode == 1
+    assert run_here("guide", "--save", tmp_path).returncode == 1
     assert [path.read_text() for path in tmp_path.iterdir()] == ["mine"]
 
 
@@ -119,7 +120,7 @@ def test_every_command_in_a_lesson_exists(path):
 
 
 def test_links_and_pictures_are_shown_without_markdown_in_the_terminal():
-    page = run("guide", "coordinator-killed", "--lang", "en").stdout
+    page = run_here("guide", "coordinator-killed", "--lang", "en").stdout
     assert "(picture: The coordinator is killed)" in page
     assert "](" not in page
 

@@ -1,6 +1,5 @@
 """`coreto backup`, `restore`, `reset` and `recover`, on the folders of real clusters."""
 
-import io
 import json
 import shutil
 import sys
@@ -20,6 +19,7 @@ from coreto.store.copies import summarize_file
 from coreto.store.reference import ReferenceStore
 from coreto.store.server import FILE_NAME, ServerStore, read_bootstrap_record
 from tests.support.cluster import Cluster
+from tests.support.in_process import run_here
 from tests.support.logs import batches, bootstrapped_store, logged
 from tests.support.plain import PlainClient
 from tests.support.ports import free_base_port
@@ -115,45 +115,25 @@ def files(folder):
     return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
-@pytest.fixture
-def run_typing(run_cli, monkeypatch):
-    """Runs a command in this process, with `commands` on its standard input."""
-
-    def run_typing(*arguments, commands=""):
-        monkeypatch.setattr(sys, "stdin", io.StringIO(commands))
-        return run_cli(*arguments)
-
-    return run_typing
+def ok(*arguments, commands=""):
+    finished = run_here(*arguments, "--lang", "en", commands=commands)
+    assert finished.returncode == 0, finished.stderr
+    return finished
 
 
-@pytest.fixture
-def ok(run_typing):
-    def ok(*arguments, commands=""):
-        finished = run_typing(*arguments, commands=commands)
-        assert finished.returncode == 0, finished.stderr
-        return finished
-
-    return ok
+def refused(*arguments, commands=""):
+    """Return the sentence with which a command is refused."""
+    finished = run_here(*arguments, "--lang", "en", commands=commands)
+    assert finished.returncode == 1, finished
+    assert finished.stdout == ""
+    sentence = finished.stderr.splitlines()[-1]
+    assert sentence.endswith(".")
+    assert "Traceback" not in finished.stderr
+    return sentence
 
 
 @pytest.fixture
-def refused(run_typing):
-    """Returns the sentence with which a command is refused."""
-
-    def refused(*arguments, commands=""):
-        finished = run_typing(*arguments, commands=commands)
-        assert finished.returncode == 1, finished
-        assert finished.stdout == ""
-        sentence = finished.stderr.splitlines()[-1]
-        assert sentence.endswith(".")
-        assert "Traceback" not in finished.stderr
-        return sentence
-
-    return refused
-
-
-@pytest.fixture
-def backup(data, tmp_path, ok):
+def backup(data, tmp_path):
     ok("backup", tmp_path / "backup", "--data", data)
     return tmp_path / "backup"
 
@@ -169,7 +149,7 @@ def test_restored_backup_is_a_new_cluster_with_the_same_history(data, backup, tm
     up(tmp_path / "new", has_gone_on)
 
 
-def test_restored_cluster_and_its_servers_have_new_ids(data, backup, tmp_path, ok):
+def test_restored_cluster_and_its_servers_have_new_ids(data, backup, tmp_path):
     ok("restore", backup, "--new-cluster", "--data", tmp_path / "new")
     old, new = identities(data), identities(tmp_path / "new")
     assert clusters(data).isdisjoint(clusters(tmp_path / "new"))
@@ -185,20 +165,20 @@ def test_restored_cluster_and_its_servers_have_new_ids(data, backup, tmp_path, o
     assert len({found.last for found in surveys}) == 1
 
 
-def test_backup_restored_twice_gives_two_clusters(backup, tmp_path, ok):
+def test_backup_restored_twice_gives_two_clusters(backup, tmp_path):
     for name in ("a", "b"):
         ok("restore", backup, "--new-cluster", "--data", tmp_path / name)
     assert clusters(tmp_path / "a").isdisjoint(clusters(tmp_path / "b"))
 
 
-def test_a_restored_cluster_can_be_backed_up_and_restored_again(backup, tmp_path, ok):
+def test_a_restored_cluster_can_be_backed_up_and_restored_again(backup, tmp_path):
     ok("restore", backup, "--new-cluster", "--data", tmp_path / "a")
     ok("backup", tmp_path / "second", "--data", tmp_path / "a")
     ok("restore", tmp_path / "second", "--new-cluster", "--data", tmp_path / "b")
     up(tmp_path / "b", goes_on)
 
 
-def test_backup_reports_the_copied_servers_and_the_last_entry(data, tmp_path, ok):
+def test_backup_reports_the_copied_servers_and_the_last_entry(data, tmp_path):
     entry = max(held(folder).last.index for folder in (data / "servers").iterdir())
     before = files(data)
     told = json.loads(ok("backup", tmp_path / "b", "--data", data, "--json").stdout)
@@ -208,7 +188,7 @@ def test_backup_reports_the_copied_servers_and_the_last_entry(data, tmp_path, ok
     assert sorted(path.name for path in tmp_path.iterdir()) == ["b", "data"]
 
 
-def test_data_commands_refuse_a_running_cluster(data, tmp_path, refused):
+def test_data_commands_refuse_a_running_cluster(data, tmp_path):
     def try_all(cluster):
         for arguments in (
             ["backup", tmp_path / "b", "--data", data],
@@ -221,7 +201,7 @@ def test_data_commands_refuse_a_running_cluster(data, tmp_path, refused):
     up(data, try_all)
 
 
-def test_backup_into_a_folder_with_files_is_refused(data, tmp_path, refused):
+def test_backup_into_a_folder_with_files_is_refused(data, tmp_path):
     (tmp_path / "full").mkdir()
     (tmp_path / "full" / "thesis.txt").write_text("years of work")
     assert "not empty" in refused("backup", tmp_path / "full", "--data", data)
@@ -229,7 +209,7 @@ def test_backup_into_a_folder_with_files_is_refused(data, tmp_path, refused):
 
 
 @pytest.mark.parametrize("wipe", [["s1"], ["s1", "s2"]])
-def test_backup_is_refused_if_no_majority_of_the_servers_is_intact(data, tmp_path, wipe, ok, refused):
+def test_backup_is_refused_if_no_majority_of_the_servers_is_intact(data, tmp_path, wipe):
     for name in wipe:
         raw = bytearray((data / "servers" / name / FILE_NAME).read_bytes())
         raw[0] ^= 1
@@ -246,7 +226,7 @@ def test_backup_is_refused_if_no_majority_of_the_servers_is_intact(data, tmp_pat
         assert not (tmp_path / "b").exists()
 
 
-def test_restore_and_recover_need_the_new_cluster_flag(data, backup, tmp_path, refused):
+def test_restore_and_recover_need_the_new_cluster_flag(data, backup, tmp_path):
     before = files(data)
     assert "--new-cluster" in refused("restore", backup, "--data", tmp_path / "new")
     assert "--new-cluster" in refused("recover", "--yes", "--data", data)
@@ -254,7 +234,7 @@ def test_restore_and_recover_need_the_new_cluster_flag(data, backup, tmp_path, r
     assert not (tmp_path / "new").exists()
 
 
-def test_restore_into_a_folder_with_data_is_refused(data, backup, tmp_path, refused):
+def test_restore_into_a_folder_with_data_is_refused(data, backup, tmp_path):
     before = files(data)
     assert "already" in refused("restore", backup, "--new-cluster", "--data", data)
     assert files(data) == before
@@ -264,14 +244,14 @@ def test_restore_into_a_folder_with_data_is_refused(data, backup, tmp_path, refu
 
 
 @pytest.mark.parametrize("content", [None, "{", '{"format": 1}', '{"format": 99}'])
-def test_restoring_a_folder_without_a_backup_is_refused(tmp_path, content, refused):
+def test_restoring_a_folder_without_a_backup_is_refused(tmp_path, content):
     (tmp_path / "some").mkdir()
     if content is not None:
         (tmp_path / "some" / "backup.json").write_text(content)
     assert "no backup" in refused("restore", tmp_path / "some", "--new-cluster", "--data", tmp_path / "new")
 
 
-def test_damaged_backup_is_not_restored(backup, tmp_path, refused):
+def test_damaged_backup_is_not_restored(backup, tmp_path):
     for path in backup.rglob(FILE_NAME):
         path.write_bytes(path.read_bytes().replace(b"three", b"thrEe"))
     assert "damaged" in refused("restore", backup, "--new-cluster", "--data", tmp_path / "new")
@@ -282,7 +262,7 @@ def test_damaged_backup_is_not_restored(backup, tmp_path, refused):
 # Recovery.
 
 
-def test_recovery_from_one_server_creates_a_new_cluster(data, ok):
+def test_recovery_from_one_server_creates_a_new_cluster(data):
     old = clusters(data)
     for name in ("s1", "s3"):
         shutil.rmtree(data / "servers" / name)
@@ -295,7 +275,7 @@ def test_recovery_from_one_server_creates_a_new_cluster(data, ok):
     up(data, goes_on)
 
 
-def test_recovery_uses_the_server_with_the_longest_log_by_default(data, ok, refused):
+def test_recovery_uses_the_server_with_the_longest_log_by_default(data):
     with closing(ServerStore(data / "servers" / "s2")) as store:
         store.persist(Persist(1, log=(1,), meta=(("commit", (0,)), ("checkpoint", (0, 0)))))
     told = json.loads(ok("recover", "--new-cluster", "--yes", "--json", "--data", data).stdout)
@@ -313,7 +293,7 @@ def test_recovery_with_an_intact_majority_is_refused(data, run_cli):
     assert "just start the cluster" in finished.stderr
 
 
-def test_recovery_of_a_healthy_cluster_warns_and_reports_where_user_files_were_moved(data, ok):
+def test_recovery_of_a_healthy_cluster_warns_and_reports_where_user_files_were_moved(data):
     (data / "servers/notes.txt").write_text("mine")
     said = ok("recover", "--new-cluster", "--yes", "--data", data).stderr
     assert "a new cluster will be created anyway" in said
@@ -321,14 +301,14 @@ def test_recovery_of_a_healthy_cluster_warns_and_reports_where_user_files_were_m
     assert (data / "servers.old-1/notes.txt").read_text() == "mine"
 
 
-def test_backup_inside_the_data_folder_survives_a_reset(data, ok):
+def test_backup_inside_the_data_folder_survives_a_reset(data):
     ok("backup", data / "servers/mine", "--data", data)
     before = files(data / "servers/mine")
     ok("reset", "--yes", "--data", data)
     assert files(data / "servers/mine") == before
 
 
-def test_erase_command_does_not_list_the_users_own_folders_for_deletion(data, ok):
+def test_erase_command_does_not_list_the_users_own_folders_for_deletion(data):
     for folder in ("servers", "servers.old-notes"):
         (data / folder).mkdir(exist_ok=True)
         (data / folder / "notes.txt").write_text("mine")
@@ -337,20 +317,20 @@ def test_erase_command_does_not_list_the_users_own_folders_for_deletion(data, ok
     assert f"were moved to {data / 'servers.old-1'}" in finished.stderr
 
 
-def test_log_shorter_than_its_commit_index_is_not_recovered(data, refused):
+def test_log_shorter_than_its_commit_index_is_not_recovered(data):
     with closing(ServerStore(data / "servers" / "s3")) as store:
         store.persist(Persist(1, log=(1,)))
     assert "shorter" in refused("recover", "--new-cluster", "--yes", "--from", "s3", "--data", data)
 
 
 @pytest.mark.parametrize("typed", ["", "yes\n", "reset\n"])
-def test_recovery_without_confirmation_is_refused(data, typed, refused):
+def test_recovery_without_confirmation_is_refused(data, typed):
     before = files(data)
     assert "Nothing was changed" in refused("recover", "--new-cluster", "--data", data, commands=typed)
     assert files(data) == before
 
 
-def test_interrupted_recovery_is_finished_by_the_next_start(data, ok):
+def test_interrupted_recovery_is_finished_by_the_next_start(data):
     old = clusters(data)
     ok("recover", "--new-cluster", "--yes", "--data", data)
     (data / "servers").rename(data / "servers.next")
@@ -370,19 +350,19 @@ def test_cluster_started_after_a_full_reset_has_a_new_id(data):
     assert clusters(data).isdisjoint(old)
 
 
-def test_reset_of_one_server_keeps_the_data_of_the_others(data, ok):
+def test_reset_of_one_server_keeps_the_data_of_the_others(data):
     told = json.loads(ok("reset", "s2", "--yes", "--json", "--data", data).stdout)
     assert told["wiped"] == ["s2"]
     assert list((data / "servers" / "s2").iterdir()) == []
     up(data, is_shown_to_everybody)
 
 
-def test_wiped_server_copies_its_data_from_the_others(data, ok):
+def test_wiped_server_copies_its_data_from_the_others(data):
     ok("reset", "s2", "--yes", "--data", data)
     up(data, goes_on)
 
 
-def test_servers_are_not_wiped_if_no_majority_would_be_left(data, ok, refused):
+def test_servers_are_not_wiped_if_no_majority_would_be_left(data):
     before = files(data)
     assert "only 1 of 3" in refused("reset", "s1", "s2", "--yes", "--data", data)
     assert files(data) == before
@@ -391,7 +371,7 @@ def test_servers_are_not_wiped_if_no_majority_would_be_left(data, ok, refused):
     ok("reset", "--yes", "--data", data)
 
 
-def test_cluster_starts_again_after_the_damaged_reference_database_is_deleted(data, refused):
+def test_cluster_starts_again_after_the_damaged_reference_database_is_deleted(data):
     path = data / "reference" / "reference.db"
     path.write_bytes(b"!" + path.read_bytes()[1:])
     said = refused("up", "--no-repl", "--data", data, "--base-port", str(free_base_port()))
@@ -405,13 +385,13 @@ def test_warning_before_a_reset_of_the_reference_says_that_no_message_is_lost(da
     assert "It holds no messages" in run_cli("reset", "reference", "--data", data).stderr
 
 
-def test_cluster_starts_again_after_the_reference_service_is_reset(data, ok):
+def test_cluster_starts_again_after_the_reference_service_is_reset(data):
     ok("reset", "reference", "--yes", "--data", data)
     up(data, goes_on)
 
 
 @pytest.mark.parametrize("role", ["servers/s1", "reference"])
-def test_reset_of_a_role_folder_is_refused_while_the_cluster_is_running(data, role, refused):
+def test_reset_of_a_role_folder_is_refused_while_the_cluster_is_running(data, role):
     before = files(data)
     taken = DataFolder(data)
     assert taken.take()
@@ -420,7 +400,7 @@ def test_reset_of_a_role_folder_is_refused_while_the_cluster_is_running(data, ro
     assert files(data) == before
 
 
-def test_data_flag_pointing_to_a_server_folder_selects_that_server(data, ok, refused):
+def test_data_flag_pointing_to_a_server_folder_selects_that_server(data):
     ok("reset", "--yes", "--data", data / "servers" / "s1")
     assert "only 1 of 3" in refused("reset", "--yes", "--data", data / "servers" / "s2")
     told = json.loads(ok("recover", "--new-cluster", "--yes", "--json", "--data", data / "servers" / "s3").stdout)
@@ -428,7 +408,7 @@ def test_data_flag_pointing_to_a_server_folder_selects_that_server(data, ok, ref
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="only administrators may create links")
-def test_symlinked_server_folder_is_reset_like_a_regular_one(data, tmp_path, ok, refused):
+def test_symlinked_server_folder_is_reset_like_a_regular_one(data, tmp_path):
     link = data / "servers" / "s1"
     link.symlink_to(link.rename(tmp_path / "other-disk"))
     taken = DataFolder(data)
@@ -441,7 +421,7 @@ def test_symlinked_server_folder_is_reset_like_a_regular_one(data, tmp_path, ok,
     up(data, goes_on)
 
 
-def test_standalone_reference_forgets_its_cluster_on_reset(tmp_path, ok):
+def test_standalone_reference_forgets_its_cluster_on_reset(tmp_path):
     (tmp_path / REFERENCE_LOCK).touch()
     with closing(ReferenceStore(tmp_path)) as store:
         store.persist(Persist(1, tables=(TableWrite("genesis", ("id-s1",), ("s1",)),)))
@@ -451,20 +431,20 @@ def test_standalone_reference_forgets_its_cluster_on_reset(tmp_path, ok):
 
 
 @pytest.mark.parametrize("typed", ["", "no\n"])
-def test_reset_without_confirmation_is_refused(data, typed, refused):
+def test_reset_without_confirmation_is_refused(data, typed):
     before = files(data)
     assert "Nothing was changed" in refused("reset", "--data", data, commands=typed)
     assert files(data) == before
 
 
-def test_reset_of_an_unknown_server_is_refused(data, refused):
+def test_reset_of_an_unknown_server_is_refused(data):
     before = files(data)
     assert "s9" in refused("reset", "s1", "s9", "--yes", "--data", data)
     assert files(data) == before
 
 
 @pytest.mark.parametrize("command", [["backup", "TARGET"], ["reset", "--yes"], ["recover", "--new-cluster", "--yes"]])
-def test_error_for_a_missing_data_folder_names_the_data_flag(tmp_path, command, refused):
+def test_error_for_a_missing_data_folder_names_the_data_flag(tmp_path, command):
     words = [str(tmp_path / word) if word == "TARGET" else word for word in command]
     assert "--data" in refused(*words, "--data", tmp_path / "nowhere")
     assert not (tmp_path / "nowhere").exists()
@@ -497,7 +477,7 @@ def alone(tmp_path):
     return tmp_path / "alone"
 
 
-def test_single_server_is_restored_as_a_cluster_of_one(alone, tmp_path, ok):
+def test_single_server_is_restored_as_a_cluster_of_one(alone, tmp_path):
     ok("backup", tmp_path / "b", "--data", alone)
     ok("restore", tmp_path / "b", "--new-cluster", "--data", tmp_path / "new")
     found = held(tmp_path / "new")
@@ -505,7 +485,7 @@ def test_single_server_is_restored_as_a_cluster_of_one(alone, tmp_path, ok):
     assert [voter.name for voter in found.config.voters] == ["s1"]
 
 
-def test_single_server_is_recovered_as_a_cluster_of_one(alone, ok):
+def test_single_server_is_recovered_as_a_cluster_of_one(alone):
     ok("recover", "--new-cluster", "--yes", "--data", alone)
     found = held(alone)
     assert found.bootstrap_record.cluster != "cluster"
@@ -513,7 +493,7 @@ def test_single_server_is_recovered_as_a_cluster_of_one(alone, ok):
     assert bootstrap_record_in(alone / "server.old-1").cluster == "cluster"
 
 
-def test_recovery_does_not_overwrite_an_old_backup_when_backup_numbers_have_a_gap(alone, ok):
+def test_recovery_does_not_overwrite_an_old_backup_when_backup_numbers_have_a_gap(alone):
     ok("recover", "--new-cluster", "--yes", "--data", alone)
     (alone / "server.old-1").rename(alone / "server.old-2")  # as if the user had deleted the first of two
     recovered_cluster = bootstrap_record_in(alone).cluster
@@ -523,18 +503,18 @@ def test_recovery_does_not_overwrite_an_old_backup_when_backup_numbers_have_a_ga
 
 
 @pytest.mark.parametrize("names", [[], ["s1"]])
-def test_single_server_can_be_wiped(alone, names, ok):
+def test_single_server_can_be_wiped(alone, names):
     ok("reset", *names, "--yes", "--data", alone)
     assert read_bootstrap_record(alone) is None
 
 
-def test_reset_with_a_wrong_name_does_not_wipe_a_single_server(alone, refused):
+def test_reset_with_a_wrong_name_does_not_wipe_a_single_server(alone):
     assert "s2" in refused("reset", "s2", "--yes", "--data", alone)
     assert bootstrap_record_in(alone).name == "s1"
 
 
 @pytest.mark.parametrize("command", [["backup", "TARGET"], ["reset", "--yes"], ["recover", "--new-cluster", "--yes"]])
-def test_error_suggests_the_server_folder_if_its_parent_folder_is_given(alone, command, refused):
+def test_error_suggests_the_server_folder_if_its_parent_folder_is_given(alone, command):
     words = [str(alone.parent / word) if word == "TARGET" else word for word in command]
     assert f"--data {alone}" in refused(*words, "--data", alone.parent)
 
@@ -550,7 +530,7 @@ def test_error_names_the_default_folder_of_a_single_server(tmp_path, monkeypatch
         (run_erase if command[0] == "erase" else run_data)(options)
 
 
-def test_data_commands_refuse_a_running_single_server(alone, refused):
+def test_data_commands_refuse_a_running_single_server(alone):
     lock = FolderLock(alone / "server.lock")
     assert lock.take()
     assert "stop them first" in refused("reset", "--yes", "--data", alone)
