@@ -18,6 +18,7 @@ from tests.compatibility.released_files import FILES
 from tests.journal.examples import JOURNAL
 from tests.support.captures import System, pcap
 from tests.support.exercises import starter_path
+from tests.support.in_process import run_here
 from tests.support.ports import free_base_port
 from tests.support.program import run
 
@@ -143,7 +144,7 @@ def test_journal_that_a_full_disk_cuts_off_says_so_to_its_writer_and_its_readers
 
     whole_lines = (disk / "run.jsonl").read_bytes().rpartition(b"\n")[0]  # nothing is damaged that would show it
     Path("cut.jsonl").write_bytes(whole_lines + b"\n")
-    reader = run("export", "lines", "cut.jsonl", "--output", "exported.jsonl")
+    reader = run_here("export", "lines", "cut.jsonl", "--output", "exported.jsonl")
     assert "was cut off" in reader.stderr
     assert read_journal(Path("exported.jsonl"))[0].is_cut_off
 
@@ -152,7 +153,7 @@ def test_journal_that_a_full_disk_cuts_off_says_so_to_its_writer_and_its_readers
 def test_long_journal_is_read_without_room_for_temporary_files(words, disk, monkeypatch):
     _header, events = read_journal(JOURNAL)
     write_journal(Path("long.jsonl"), header("up"), events * 30)
-    expected = run(*words.split(), "long.jsonl")
+    expected = run_here(*words.split(), "long.jsonl")
     fill(disk, spare_bytes=8192)
     monkeypatch.setenv("TMPDIR", str(disk))
     ended = run(*words.split(), "long.jsonl")

@@ -5,6 +5,7 @@ import pytest
 from coreto.cli.launch.role_options import server_folder
 from coreto.store.server import BootstrapRecord, ServerStore
 from coreto.wire.log import Config, Voter
+from tests.support.in_process import run_here
 from tests.support.program import run
 
 pytestmark = pytest.mark.processes
@@ -34,6 +35,6 @@ def test_genesis_flag_on_another_clusters_data_is_refused_without_suggesting_a_r
 
 
 def test_reset_finds_a_joined_server_by_name(joined):
-    finished = run("reset", NAME, "--yes", "--lang", "en")
+    finished = run_here("reset", NAME, "--yes", "--lang", "en")
     assert (finished.returncode, finished.stderr) == (0, "")
     assert not (joined / "server.db").exists()

@@ -8,6 +8,7 @@ from coreto.journal.event import Event, incarnation_of
 from coreto.journal.events import Announced, Applied, FaultChanged, FirstAcknowledged, Received, RoleEnded, Sent
 from coreto.journal.file import read_journal
 from coreto.views.monitor import Monitor
+from tests.support.in_process import run_here
 from tests.support.ports import free_base_port
 from tests.support.program import run
 from tests.support.roles import Role
@@ -126,7 +127,7 @@ def test_role_started_alone_writes_its_own_journal(tmp_path: Path):
     )  # fmt: skip
     try:
         role.wait_said("is listening on")
-        run("admin", "list", "--reference", f"tcp://127.0.0.1:{port}", "--lang", "en")
+        run_here("admin", "list", "--reference", f"tcp://127.0.0.1:{port}", "--lang", "en")
         assert role.end() == 0
     finally:
         role.close()

@@ -5,8 +5,8 @@ import time
 import pytest
 import zmq
 
+from tests.support.in_process import run_here
 from tests.support.plain import PlainClient
-from tests.support.program import run
 from tests.support.roles import ProcessCluster
 from tests.support.waiting import wait_until
 
@@ -73,14 +73,14 @@ def test_chat_command_exits_with_status_1_if_no_majority_is_running(minority, la
         "--reference",
         process_cluster.reference,
     ]
-    finished = run("chat", *places, "--lang", lang, commands=f"{line}\n/quit\n", seconds=PATIENCE)
+    finished = run_here("chat", *places, "--lang", lang, commands=f"{line}\n/quit\n")
     assert SENTENCES[lang] in finished.stdout + finished.stderr
     assert (finished.returncode, "Traceback" in finished.stderr) == (1, False)
 
 
 def test_bot_command_exits_with_status_1_if_no_majority_is_running(minority):
     process_cluster, _client = minority
-    finished = run("bot", "--broker", process_cluster.frontend, "--messages", "1", "--lang", "en", seconds=PATIENCE)
+    finished = run_here("bot", "--broker", process_cluster.frontend, "--messages", "1", "--lang", "en")
     assert SENTENCES["en"] in finished.stderr
     assert finished.returncode == 1
 
@@ -88,7 +88,7 @@ def test_bot_command_exits_with_status_1_if_no_majority_is_running(minority):
 @pytest.mark.parametrize("change", ["promote", "remove"])
 def test_members_cannot_be_changed_if_no_majority_is_running(minority, change):
     process_cluster, _client = minority
-    finished = run(change, "b", "--reference", process_cluster.reference, "--lang", "en", seconds=PATIENCE)
+    finished = run_here(change, "b", "--reference", process_cluster.reference, "--lang", "en")
     assert finished.returncode == 1
     assert SENTENCES["en"] in finished.stderr
     assert "Traceback" not in finished.stderr

@@ -70,6 +70,6 @@ def test_wide_flag_can_be_set_by_an_environment_variable_or_the_settings_file(
     (tmp_path / "coreto.toml").write_text("wide = true\n", "utf-8")
     real = program.environment()
     monkeypatch.setattr("tests.support.cluster.environment", lambda: real | variable)
-    with new_cluster("--ephemeral") as cluster:
+    with new_cluster("--ephemeral", "--servers", "1") as cluster:
         assert_wide(connect(cluster.broker), "ana")
         assert cluster.end() == 0

@@ -11,6 +11,7 @@ from coreto.cli.about import doctor
 from coreto.cli.about.doctor import FAIL, NAMES, OK, WARN
 from coreto.launcher.config.addresses import BASE_PORT_STEP
 from coreto.net.own_address import COURSE_NAMES
+from tests.support.in_process import run_here
 from tests.support.ports import free_base_port
 from tests.support.program import run
 
@@ -39,7 +40,7 @@ def test_busy_port_is_reported_and_a_free_one_is_suggested(tmp_path):
     with socket.socket() as other:
         other.bind(("127.0.0.1", base + 3))
         other.listen()
-        done = run("doctor", "--data", tmp_path, "--base-port", str(base), "--lang", "en")
+        done = run_here("doctor", "--data", tmp_path, "--base-port", str(base), "--lang", "en")
     assert done.returncode == 1
     assert done.stdout.startswith("Checked this machine; problems: 1, warnings: ")
     assert f"Ports in use by another program: {base + 3}." in done.stdout

@@ -16,7 +16,8 @@ from coreto.launcher.data.folder_contents import read_contents
 from coreto.store.server import ServerStore
 from tests.compatibility.released_files import GERAL, unpacked
 from tests.support.cluster import Cluster
-from tests.support.program import run
+from tests.support.in_process import run_here
+from tests.support.running import plan, running
 
 pytestmark = pytest.mark.processes
 
@@ -55,25 +56,17 @@ def data(original, tmp_path):
     return shutil.copytree(original[0], tmp_path / "files" / "data")
 
 
-@pytest.fixture
-def read_all(new_cluster):
-    """Runs a cluster on a folder, and returns its messages and what it printed."""
-
-    def read_all(folder, check=lambda client: None):
-        cluster = new_cluster("--data", folder, "--lang", "en")
-        cluster.begin()
-        cluster.wait_ready()
-        with Client(cluster.broker) as client:
-            messages = stored(client)
-            check(client)
-        assert cluster.end() == 0
-        return messages, cluster.errors()
-
-    return read_all
+def read_all(folder, check=lambda client: None):
+    """Run a cluster on a folder, and return its messages and what it said."""
+    said = []
+    with running(plan(data=folder, say=said.append)) as cluster, Client(cluster.broker) as client:
+        messages = stored(client)
+        check(client)
+    return messages, " ".join(said)
 
 
 def erase(data, *arguments, status=0, **options):
-    finished = run("erase", *arguments, "--data", data, "--lang", "en", **options)
+    finished = run_here("erase", *arguments, "--data", data, "--lang", "en", **options)
     assert (finished.returncode == 0) == (status == 0), finished.stderr
     assert "Traceback" not in finished.stderr
     return finished
@@ -84,12 +77,12 @@ def holding(folder, text=SECRET):
     return [path for path in files if text.lower().encode() in path.read_bytes().lower()]
 
 
-def test_erasing_a_user_removes_their_texts_from_every_file_and_keeps_message_positions(data, original, read_all):
-    assert run("recover", "--new-cluster", "--yes", "--data", data).returncode == 0, "it keeps the old files"
+def test_erasing_a_user_removes_their_texts_from_every_file_and_keeps_message_positions(data, original):
+    assert run_here("recover", "--new-cluster", "--yes", "--data", data).returncode == 0, "it keeps the old files"
     FileHistory(data / "history").store_string(SECRET)
     assert len(holding(data)) == 7
     assert json.loads(erase(data, "--user", "bia", "--yes", "--json").stdout)["erased"] == 4, "the retry isn't counted"
-    assert run("backup", data.parent / "copy", "--data", data).returncode == 0
+    assert run_here("backup", data.parent / "copy", "--data", data).returncode == 0
     assert holding(data.parent) == []
 
     def goes_on(client):
@@ -101,14 +94,14 @@ def test_erasing_a_user_removes_their_texts_from_every_file_and_keeps_message_po
     assert read_all(data, goes_on)[0] == wanted
 
 
-def test_erasing_an_entry_also_erases_its_retry_but_no_other_message(data, original, read_all):
+def test_erasing_an_entry_also_erases_its_retry_but_no_other_message(data, original):
     index = original[1][1][1]
     shown = erase(data, "--entry", str(index), commands="erase\n")
     assert shown.stderr.count(f"bia → geral: {SECRET}") == 1
     assert read_all(data)[0] == [(*row[:3], ERASED) if row[1] == index else row for row in original[1]]
 
 
-def test_offline_server_does_not_restore_erased_text(data, read_all):
+def test_offline_server_does_not_restore_erased_text(data):
     away = shutil.move(data / "servers" / "s1", data.parent / "away")
     erase(data, "cpf  123", "--yes")
     shutil.rmtree(data / "servers" / "s1")
@@ -116,8 +109,8 @@ def test_offline_server_does_not_restore_erased_text(data, read_all):
     messages, said = read_all(data)
     assert SECRET not in str(messages)
     assert "coreto reset s1" in said
-    assert run("backup", data.parent / "copy", "--data", data).returncode == 0
-    assert run("reset", "s1", "--yes", "--data", data).returncode == 0
+    assert run_here("backup", data.parent / "copy", "--data", data).returncode == 0
+    assert run_here("reset", "s1", "--yes", "--data", data).returncode == 0
     assert read_all(data)[0] == messages
     assert holding(data.parent) == []
 
@@ -135,7 +128,7 @@ def test_erasing_on_one_server_warns_about_copies_on_the_others(data):
     assert holding(alone, "tchau") == [alone / "server.db"]
 
 
-def test_erase_command_works_on_a_data_folder_from_the_first_release(tmp_path, read_all):
+def test_erase_command_works_on_a_data_folder_from_the_first_release(tmp_path):
     old = unpacked("data", tmp_path)
     erase(old, "segredo de ana", "--yes")
     assert holding(old, "segredo de ana") == []
@@ -153,12 +146,14 @@ def test_erase_command_works_on_a_data_folder_from_the_first_release(tmp_path, r
         ([SECRET], "Nothing was changed"),
     ],
 )
-def test_ambiguous_or_unconfirmed_erase_changes_nothing(data, monkeypatch, arguments, reason):
+def test_ambiguous_or_unconfirmed_erase_changes_nothing(data, monkeypatch, arguments, reason, run_cli):
     monkeypatch.setenv("CORETO_USER", "ana")
     (data.parent / "coreto.toml").write_text('user = "ana"\n', "utf-8")
     monkeypatch.setenv("CORETO_CONFIG", str(data.parent / "coreto.toml"))
     before = read_contents(DataFolder(data)).identities
-    assert reason in erase(data, *arguments, status=1).stderr
+    finished = run_cli("erase", *arguments, "--data", data)
+    assert finished.returncode != 0
+    assert reason in finished.stderr
     assert read_contents(DataFolder(data)).identities == before
 
 
