@@ -2,6 +2,7 @@
 
 import threading
 import time
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from typing import get_args
@@ -18,6 +19,26 @@ from coreto.prompt.terminal import TerminalPrompt
 
 DEADLINE = 15
 KEPT_ROWS = 5_000
+ERASE_WITH_SCROLLBACK = 3
+
+
+class _ScrollingScreen(pyte.Screen):
+    """Keeps the rows that scroll away. `pyte.HistoryScreen` intercepts every attribute, which makes it much slower."""
+
+    def reset(self) -> None:
+        super().reset()
+        self.earlier_rows: deque[str] = deque(maxlen=KEPT_ROWS)
+
+    def erase_in_display(self, how: int = 0, *arguments: object, **options: object) -> None:
+        super().erase_in_display(how, *arguments, **options)
+        if how == ERASE_WITH_SCROLLBACK:
+            self.earlier_rows.clear()
+
+    def index(self) -> None:
+        top, bottom = self.margins or (0, self.lines - 1)
+        if self.cursor.y == bottom:
+            self.earlier_rows.append(_text_of(self.buffer[top]))
+        super().index()
 
 
 class Screen:
@@ -29,7 +50,7 @@ class Screen:
         self.size = Size(rows=rows, columns=columns)
         self.raw = ""
         """Everything that was written, in order."""
-        self._screen = pyte.HistoryScreen(columns, rows, history=KEPT_ROWS, ratio=0.1)
+        self._screen = _ScrollingScreen(columns, rows)
         self._stream = pyte.Stream(self._screen)
         self._lock = threading.Lock()
         self._rows: list[str] | None = None
@@ -49,7 +70,7 @@ class Screen:
     def narrow(self, columns: int) -> None:
         """Fold the rows, as terminals do whose window gets narrower."""
         with self._lock:
-            old, self._screen = self._screen, pyte.HistoryScreen(columns, self.size.rows, history=KEPT_ROWS, ratio=0.1)
+            old, self._screen = self._screen, _ScrollingScreen(columns, self.size.rows)
             self._stream = pyte.Stream(self._screen)
             self.size = Size(rows=self.size.rows, columns=columns)
             written = [old.buffer[row] for row in range(old.cursor.y + 1)]
@@ -73,7 +94,7 @@ class Screen:
         with self._lock:
             if self._rows is None:
                 visible = [self._screen.buffer[number] for number in range(self._screen.lines)]
-                self._rows = [_text_of(row) for row in [*self._screen.history.top, *visible]]
+                self._rows = [*self._screen.earlier_rows, *map(_text_of, visible)]
             return "\n".join(self._rows)
 
     def typed(self) -> str:
