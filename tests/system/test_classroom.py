@@ -26,6 +26,7 @@ from coreto.net.owner_secret import OWNER_ID_PREFIX
 from coreto.net.sockets import end_context, make_context
 from coreto.wire.limits import FRAME_BYTES_CLIENT
 from tests.support.cluster import Cluster
+from tests.support.in_process import run_here
 from tests.support.plain import PlainClient
 from tests.support.program import run
 from tests.support.sockets import free_address
@@ -66,7 +67,7 @@ class Lesson:
 
     def type(self, *line):
         """Type a command on the teacher's machine."""
-        finished = run("exec", "--data", self.cluster.ready["data"], "--lang", "en", *line)
+        finished = run_here("exec", "--data", self.cluster.ready["data"], "--lang", "en", *line)
         return finished.stdout + finished.stderr
 
     def student(self, machine, address=""):

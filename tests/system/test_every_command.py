@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.cluster import Cluster
-from tests.support.program import run
+from tests.support.in_process import run_here
 from tests.support.shell_commands import EXAMPLES
 from tests.support.waiting import wait_until
 
@@ -58,10 +58,12 @@ def test_commands_that_connect_to_a_running_cluster_by_port_succeed(path, as_dat
 
 def test_chat_opens_the_channel_that_its_flag_names(cluster):
     chat = ("chat", "--base-port", cluster.base_port)
-    assert run(*chat, "--user", "lia", commands="/channel sala\n/channel outra\n").returncode == 0
-    finished = run(*chat, "--user", "rui", "--channel", "sala", commands="oi, sala\n")
+    assert run_here(*chat, "--user", "lia", commands="/channel sala\n/channel outra\n").returncode == 0
+    finished = run_here(*chat, "--user", "rui", "--channel", "sala", commands="oi, sala\n")
     assert finished.returncode == 0, finished
-    assert "oi, sala" in run(*chat, "--user", "lia", commands="/history sala\n").stdout  # the login orders this read
+    assert (
+        "oi, sala" in run_here(*chat, "--user", "lia", commands="/history sala\n").stdout
+    )  # the login orders this read
 
 
 def test_a_learner_is_promoted_and_removed(cluster, run_cli):
@@ -109,7 +111,7 @@ def test_commands_that_read_a_journal_succeed(path, as_data, run_cli, tmp_path, 
 
 @pytest.mark.parametrize("path", ["schema", "completion", "doctor", "simulate", "scenario list"])
 def test_commands_that_need_no_cluster_succeed(path, run_cli, tmp_path):
-    flags = ["--data", tmp_path] if path == "doctor" else []
+    flags = {"doctor": ["--data", tmp_path], "simulate": ["--seeds", "0", "--servers", "1"]}.get(path, [])
     finished = run_cli(*typed(path, as_data=True), *flags)
     assert finished.stdout
     if EXAMPLES[path].data:

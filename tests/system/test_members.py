@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from tests.support.in_process import run_here
 from tests.support.program import run
 from tests.support.waiting import wait_until
 
@@ -27,7 +28,7 @@ def four(tmp_path_factory):
 @pytest.fixture
 def run_cli(four):
     """Runs one of the commands against the cluster, in English unless told otherwise."""
-    return lambda command, *arguments: run(command, "--reference", four.reference, "--lang", "en", *arguments)
+    return lambda command, *arguments: run_here(command, "--reference", four.reference, "--lang", "en", *arguments)
 
 
 @pytest.fixture
@@ -55,7 +56,7 @@ def test_a_learner_is_promoted_and_removed(run_cli, members, four):
     again = run_cli("promote", "4")  # by rank, and again without a change
     assert (again.returncode, again.stdout) == (0, "s4 is a voter now. Voters: s1, s2, s3, s4.\n")
     assert members()["learners"] == []
-    told = run("exec", "--lang", "en", "--data", four.ready["data"], "--json", "members")
+    told = run_here("exec", "--lang", "en", "--data", four.ready["data"], "--json", "members")
     assert {row["name"] for row in json.loads(told.stdout)["rows"]} == {"s1", "s2", "s3", "s4"}
 
     wait_until(lambda: run_cli("remove", "s4").returncode == 0, "the change before is over, and it is removed")
@@ -88,7 +89,7 @@ def test_members_can_be_changed_at_the_prompt(four):
 
 
 def test_missing_cluster_gives_a_clear_error():
-    finished = run("members", "--reference", "tcp://127.0.0.1:9", "--lang", "en")
+    finished = run_here("members", "--reference", "tcp://127.0.0.1:9", "--lang", "en")
     assert finished.returncode == 4
     assert "127.0.0.1:9" in finished.stderr
 

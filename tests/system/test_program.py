@@ -1,6 +1,7 @@
 """The program: start, stop, and usage errors."""
 
 import re
+import shutil
 import signal
 import socket
 import sqlite3
@@ -17,11 +18,11 @@ from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.ports import accepts, free_base_port
 from tests.support.program import END_SECONDS, run, start
 from tests.support.repetitions import repetitions
+from tests.support.variants import marked
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
-SIGNALS = [signal.SIGINT, signal.SIGTERM]
 SQLITE_MAGIC = b"SQLite format 3\x00"
 WALK = ["/login ana", "/channel geral", "/join geral", "/publish geral {text}", "/history geral"]
 LOOK = ["/servers", "/election"]
@@ -35,6 +36,11 @@ def script(*commands):
 def up(data, *arguments, commands="", base_port=None):
     """Run `coreto up` to its end."""
     return run("up", "--data", data, "--base-port", str(base_port or free_base_port()), *arguments, commands=commands)
+
+
+def up_here(data, *arguments, base_port=None):
+    """Run in this process a `coreto up` that will be refused."""
+    return run_here("up", "--no-repl", "--data", data, "--base-port", base_port or free_base_port(), *arguments)
 
 
 def assert_refused(finished, *words):
@@ -87,13 +93,13 @@ def test_usage_error_is_explained(arguments):
 
 @pytest.mark.parametrize("servers", ["0", "-1"])
 def test_a_cluster_without_servers_is_refused(tmp_path, servers):
-    finished = up(tmp_path / "data", "--no-repl", "--servers", servers)
+    finished = up_here(tmp_path / "data", "--servers", servers)
     assert_refused(finished, "--servers")
     assert finished.returncode == 2
 
 
 def test_base_port_too_high_for_the_other_ports_is_refused(tmp_path):
-    finished = up(tmp_path / "data", "--no-repl", base_port=65_535)
+    finished = up_here(tmp_path / "data", base_port=65_535)
     assert_refused(finished, "--base-port")
     assert finished.returncode == 2
 
@@ -111,30 +117,36 @@ def test_error_names_the_port_and_the_flag_to_change_if_the_port_is_in_use(tmp_p
 
 def test_data_folder_that_cannot_be_created_is_refused(tmp_path):
     (tmp_path / "file").write_text("not a folder")
-    finished = up(tmp_path / "file" / "data", "--no-repl")
+    finished = up_here(tmp_path / "file" / "data")
     assert_refused(finished, str(tmp_path / "file"))
     assert (tmp_path / "file").read_text() == "not a folder"
 
 
 def test_a_data_folder_that_is_a_file_is_refused(tmp_path):
     (tmp_path / "file").write_text("not a folder")
-    assert_refused(up(tmp_path / "file", "--no-repl"), str(tmp_path / "file"))
+    assert_refused(up_here(tmp_path / "file"), str(tmp_path / "file"))
     assert (tmp_path / "file").read_text() == "not a folder"
 
 
 def test_folder_with_files_of_other_programs_is_refused(tmp_path):
     (tmp_path / "data").mkdir()
     (tmp_path / "data" / "thesis.txt").write_text("years of work")
-    assert_refused(up(tmp_path / "data", "--no-repl"), str(tmp_path / "data"))
+    assert_refused(up_here(tmp_path / "data"), str(tmp_path / "data"))
     assert content_of(tmp_path / "data") == {"thesis.txt": b"years of work"}
 
 
-@pytest.fixture
-def own_folder(tmp_path):
-    """A data folder that the program made."""
-    finished = up(tmp_path / "own", commands=script("/login ana"))
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("original") / "data"
+    finished = up(folder, commands=script("/login ana"))
     assert finished.returncode == 0, finished.stderr
-    return tmp_path / "own"
+    return folder
+
+
+@pytest.fixture
+def own_folder(original, tmp_path):
+    """A data folder that the program made."""
+    return shutil.copytree(original, tmp_path / "own")
 
 
 def content_of(folder):
@@ -156,7 +168,7 @@ def test_database_of_another_program_is_refused_and_left_unchanged(tmp_path, own
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         make_foreign(folder / name, kind)
     before = content_of(folder)
-    assert_refused(up(folder, "--no-repl"), str(folder))
+    assert_refused(up_here(folder), str(folder))
     assert {name: content for name, content in content_of(folder).items() if name in before} == before
 
 
@@ -204,12 +216,18 @@ def test_requested_number_of_servers_is_started(new_cluster, connect, servers):
 # Stopping.
 
 
+def each_signal(in_ci):
+    """Both signals have the same handler, so CI sends one at each moment, and both to a ready cluster."""
+    other = pytest.mark.nightly("CI sends the other signal at this moment")
+    return pytest.mark.parametrize("number", marked([signal.SIGINT, signal.SIGTERM], other, but=[in_ci], name=int))
+
+
 def assert_stops_in_order(cluster, number):
     assert cluster.end(number) == 0
     assert "Traceback" not in cluster.errors()
 
 
-@pytest.mark.parametrize("number", SIGNALS)
+@each_signal(in_ci=signal.SIGINT)
 def test_signal_stops_a_cluster_that_has_just_created_its_folder(new_cluster, tmp_path, number):
     cluster = new_cluster()
     cluster.begin()
@@ -217,7 +235,7 @@ def test_signal_stops_a_cluster_that_has_just_created_its_folder(new_cluster, tm
     assert_stops_in_order(cluster, number)
 
 
-@pytest.mark.parametrize("number", SIGNALS)
+@each_signal(in_ci=signal.SIGTERM)
 def test_signal_stops_a_cluster_that_has_just_bound_a_port(new_cluster, number):
     cluster = new_cluster()
     cluster.begin()
@@ -226,7 +244,7 @@ def test_signal_stops_a_cluster_that_has_just_bound_a_port(new_cluster, number):
     assert_stops_in_order(cluster, number)
 
 
-@pytest.mark.parametrize("number", SIGNALS)
+@each_signal(in_ci=signal.SIGINT)
 def test_signal_stops_the_prompt_at_any_time(number, tmp_path):
     """The prompt creates and closes its own sockets, and none of them may block the shutdown."""
     for milliseconds in range(0, 60, max(1, 60 // repetitions(1))):
@@ -246,7 +264,7 @@ def test_signal_stops_the_prompt_at_any_time(number, tmp_path):
             assert [line for line in said if not line.startswith(usual)] == [], milliseconds
 
 
-@pytest.mark.parametrize("number", SIGNALS)
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_signal_stops_a_ready_cluster(new_cluster, number):
     cluster = new_cluster()
     cluster.begin()
@@ -254,7 +272,7 @@ def test_signal_stops_a_ready_cluster(new_cluster, number):
     assert_stops_in_order(cluster, number)
 
 
-@pytest.mark.parametrize("number", SIGNALS)
+@each_signal(in_ci=signal.SIGTERM)
 def test_signal_stops_a_cluster_under_load(new_cluster, context, number):
     cluster = new_cluster()
     cluster.begin()
@@ -311,14 +329,10 @@ def test_results_of_piped_commands_survive_a_restart(tmp_path):
     assert re.search(r"\bgeral\b", names.stdout)
 
 
-def test_the_prompt_names_every_server_and_the_coordinator(new_cluster, tmp_path):
-    cluster = new_cluster()
-    cluster.begin()
-    cluster.wait_ready()
-    names = [server.name for server in cluster.servers]
-    assert cluster.end() == 0
-    assert all(name in up(tmp_path / "data", commands=script("/servers")).stdout for name in names)
-    assert names[-1] in up(tmp_path / "data", commands=script("/election")).stdout
+def test_the_prompt_names_every_server_and_the_coordinator(own_folder):
+    listed = up(own_folder, commands=script("/servers")).stdout
+    assert all(name in listed for name in ("s1", "s2", "s3"))
+    assert "s3" in up(own_folder, commands=script("/election")).stdout
 
 
 def test_cluster_without_a_prompt_runs_a_script_and_continues(new_cluster, connect, tmp_path):

@@ -29,7 +29,7 @@ from coreto.web.timeline.diagrams import KINDS
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.name_codes import hash_of, new_code
 from coreto.wire.request_readers import READERS
-from tests.compatibility.released_files import ran
+from tests.support.advice import follow
 from tests.support.classroom import taught_cluster
 from tests.support.pages import headers_of
 from tests.support.raw import RawClient
@@ -204,7 +204,7 @@ def test_private_message_is_pushed_only_to_the_client_that_has_the_name_code(con
     [(), pytest.param(("--log", *OWN), marks=[needs("nats-server"), pytest.mark.nightly("CI keeps the log on disk")])],
     ids=["disk", "nats"],
 )
-def test_name_protection_survives_an_election_a_restart_and_a_restore(log, new_cluster, tmp_path):
+def test_name_protection_survives_an_election_a_restart_and_a_restore(log, new_cluster, tmp_path, run_cli):
     def check(cluster):
         with Client(cluster.broker) as client:
             for attempt in (lambda: client.message("ana", "ana", "falso"), lambda: client.history(user="ana")):
@@ -216,16 +216,16 @@ def test_name_protection_survives_an_election_a_restart_and_a_restore(log, new_c
     with new_cluster("--data", data, *log) as cluster, Client(cluster.broker) as client:
         code = client.protect("ana")
         client.message("ana", "ana", SECRET)
-        ran("exec", "--data", data, "/kill coordinator")
+        follow(run_cli, ["exec", "--data", data, "/kill coordinator"])
         check(cluster)
         assert cluster.end() == 0
     with cluster:
         check(cluster)
         assert cluster.end() == 0
     if log:
-        ran("move-log", "--to", "disk", "--data", data)
-    ran("backup", tmp_path / "backup", "--data", data)
-    ran("restore", tmp_path / "backup", "--new-cluster", "--data", tmp_path / "restored")
+        follow(run_cli, ["move-log", "--to", "disk", "--data", data])
+    follow(run_cli, ["backup", tmp_path / "backup", "--data", data])
+    follow(run_cli, ["restore", tmp_path / "backup", "--new-cluster", "--data", tmp_path / "restored"])
     with new_cluster("--data", tmp_path / "restored") as restored:
         check(restored)
 

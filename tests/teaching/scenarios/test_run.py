@@ -105,7 +105,7 @@ def split_and_killed():
 @pytest.mark.parametrize(
     "name",
     marked(
-        names(),
+        [name for name in names() if name != "coordinator-killed"],  # the first test of this file runs it
         pytest.mark.nightly("the three slowest scenarios; CI runs the others"),
         only=["highest-returns", "duplicate-requests", "slow-coordinator"],
     ),
