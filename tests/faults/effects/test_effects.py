@@ -24,16 +24,17 @@ NETWORK_COMMANDS = {"invite"}
 """Their effect is seen from another machine, in `tests/networks`."""
 SERVER_ROWS = [row for row in TABLE if not row.targets or set(row.targets) & set(JOINED)]
 """The rows in which a server takes part. Joined servers add nothing to the others."""
+FIRST_ROWS = {row.command: row for row in reversed(TABLE)}
+ROWS_ON_PROCESSES = [row for command, row in FIRST_ROWS.items() if command not in ("bots", "class", "promote")]
+"""A setup changes how a command reaches a role, and not what it does there. So CI runs one row of each command on
+processes. Bots and the class are no roles, and the row of /remove promotes too."""
+ROWS_ON_THREADS = [row for row in TABLE if row not in ROWS_ON_PROCESSES or row.command in ("heal", "remove")]
+"""With these, CI runs every row, and every command on threads."""
 
 
-def sample_of(rows):
-    """Return the rows, of which CI runs the first for each command.
-
-    A setup changes how a command reaches a role, and not what it does there. So CI runs all rows only on threads.
-    """
-    sample = {row.command: row for row in reversed(rows)}.values()
-    further = pytest.mark.nightly("CI runs this row on threads, and its command in this setup")
-    return [pytest.param(row, marks=() if row in sample else further) for row in rows]
+def rows_with_ci_for(rows_in_ci, reason):
+    further = pytest.mark.nightly(reason)
+    return [pytest.param(row, marks=() if row in rows_in_ci else further) for row in TABLE]
 
 
 def name_of(row):
@@ -54,7 +55,7 @@ def observed(shared_cluster):
     assert shared_cluster.crash_reports() == earlier_crashes
 
 
-@pytest.mark.parametrize("row", TABLE, ids=name_of)
+@pytest.mark.parametrize("row", rows_with_ci_for(ROWS_ON_THREADS, "CI runs this row on processes"), ids=name_of)
 @pytest.mark.parametrize("shared_cluster", ["threads"], indirect=True)
 def test_fault_command_takes_effect_until_it_is_healed(observed, row):
     row.check(observed, *row.targets)
@@ -78,7 +79,7 @@ def test_fault_commands_refuse_unsupported_roles_and_links(observed):
             assert observed.attempt(f"/partition {first} | {second}").get("code") == "no_link", (first, second)
 
 
-@pytest.mark.parametrize("row", sample_of(TABLE), ids=name_of)
+@pytest.mark.parametrize("row", rows_with_ci_for(ROWS_ON_PROCESSES, "CI runs this row on threads"), ids=name_of)
 @pytest.mark.parametrize("shared_cluster", ["processes"], indirect=True)
 def test_fault_command_takes_effect_on_a_role_in_another_process(observed, row):
     row.check(observed, *row.targets)
@@ -88,7 +89,7 @@ def test_fault_command_takes_effect_on_a_role_in_another_process(observed, row):
     "row",
     marked(
         SERVER_ROWS,
-        pytest.mark.nightly("CI runs this row on threads, and a fault of a role, a link and a clock in this setup"),
+        pytest.mark.nightly("CI runs this row elsewhere, and a fault of a role, a link and a clock in this setup"),
         but=["pause s2", "partition s3 s2", "skew s2"],
         name=name_of,
     ),
@@ -116,7 +117,7 @@ def test_nats_fault_commands_take_effect_until_they_are_healed(context, tmp_path
 
 def test_every_command_that_changes_the_cluster_has_a_test_case():
     commands = {command.name for command in COMMANDS if command.group in ("lab", "cluster", "teach")}
-    assert commands - READING_COMMANDS - NETWORK_COMMANDS == {row.command for row in TABLE}
+    assert commands - READING_COMMANDS - NETWORK_COMMANDS == {row.command for row in ROWS_ON_THREADS}
 
 
 def test_fault_effect_tests_cover_every_kind_of_role():
