@@ -7,7 +7,7 @@ import pytest
 
 from coreto.cli.parser import parse
 from coreto.texts import LANGUAGES, activate
-from tests.support.program import run
+from tests.support.in_process import run_here
 from tests.support.shell_commands import EXAMPLES, commands
 
 pytestmark = pytest.mark.processes
@@ -81,6 +81,6 @@ def test_usage_error_is_one_sentence_that_refers_to_the_help(path, as_data, caps
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish", "powershell"])
 def test_shell_completion_offers_every_command(shell):
-    script = run("completion", shell).stdout
+    script = run_here("completion", shell).stdout
     for path in EXAMPLES:
         assert path.split()[-1] in script

@@ -9,8 +9,8 @@ from coreto.client.client import Client
 from coreto.client.errors import RefusedError
 from coreto.wire.timestamps import timestamp_kind
 from tests.support.foreign import FOREIGN_OFFSET, Dialect, ForeignReference, ForeignServer
+from tests.support.in_process import run_here
 from tests.support.plain import PlainClient
-from tests.support.program import run
 from tests.support.roles import ProcessCluster
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
@@ -177,12 +177,14 @@ def test_requests_have_the_chosen_timestamp_format(abroad, kind):
     address = free_address()
     places = ["--broker", front, "--proxy-sub", process_cluster.xpub, "--reference", address]
     with ForeignServer("f", back) as server, ForeignReference(address) as reference:
-        finished = run("chat", *places, "--timestamp", kind, commands="/login ana\n/channel geral\n/users\n/servers\n")
+        finished = run_here(
+            "chat", *places, "--timestamp", kind, commands="/login ana\n/channel geral\n/users\n/servers\n"
+        )
         assert finished.returncode == 0, finished.stderr
         assert "ana" in finished.stdout
-        talked = run("bot", "--broker", front, "--timestamp", kind, "--messages", "1")
+        talked = run_here("bot", "--broker", front, "--timestamp", kind, "--messages", "1")
         assert talked.returncode == 0, talked.stderr
-        listed = run("admin", "list", "--reference", address, "--timestamp", kind)
+        listed = run_here("admin", "list", "--reference", address, "--timestamp", kind)
         assert listed.returncode == 0, listed.stderr
         kinds = [
             {timestamp_kind(item["data"]["timestamp"]) for item in asked} for asked in (server.asked, reference.asked)
@@ -237,7 +239,7 @@ def test_external_server_gets_requests_if_coreto_up_is_run_with_the_foreign_serv
     ],
 )
 def test_usage_error_is_one_sentence(arguments, named):
-    finished = run(*arguments)
+    finished = run_here(*arguments)
     assert finished.returncode == 2
     assert named in finished.stderr
     assert len(finished.stderr.splitlines()) == 1
