@@ -49,6 +49,7 @@ def test_drifting_clocks_agree_for_a_minute(skewed: Skewed):
     stay_together(skewed, MINUTE)
 
 
+@pytest.mark.timing
 @pytest.mark.parametrize("lies", [1, pytest.param(3, marks=pytest.mark.nightly("CI has one lie"))])
 @pytest.mark.timeout(300)
 def test_wrong_clock_is_reported_and_the_others_agree(skewed: Skewed, lies):

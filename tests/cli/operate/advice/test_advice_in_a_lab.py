@@ -164,12 +164,14 @@ def test_status_reports_two_voters_that_lost_their_data_and_suggests_a_working_r
         shutil.rmtree(lab.folder / name)
     servers = [start(*lab.server(name), "--join", read_key(lab.first).code) for name in NAMES]
 
-    def status_with_the_cause():
-        shown = run_cli("status", "--data", lab.first, "--host", ADDRESS, "--base-port", lab.base_port).stdout
-        return "lab2, lab3 came back without their data" in shown and " ".join(shown.split())
+    shown = []
 
-    wait_until(status_with_the_cause, "the status names the lost disks", SECONDS)
-    (recover,) = advised(status_with_the_cause(), "{cause}. If a server was started", FOLDER=lab.first)
+    def has_the_cause():
+        shown.append(run_cli("status", "--data", lab.first, "--host", ADDRESS, "--base-port", lab.base_port).stdout)
+        return "lab2, lab3 came back without their data" in shown[-1]
+
+    wait_until(has_the_cause, "the status names the lost disks", SECONDS)
+    (recover,) = advised(" ".join(shown[-1].split()), "{cause}. If a server was started", FOLDER=lab.first)
     assert [role.end() for role in (*servers, first)] == [0, 0, 0]
     wait_for_messages(up(*advised(follow(run_cli, recover).stdout, "Start it with")).broker)
 
