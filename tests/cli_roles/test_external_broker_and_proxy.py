@@ -160,5 +160,5 @@ def test_two_of_our_servers_form_a_cluster_behind_an_external_broker(tmp_path, c
             written = [client.write("publish", user="ana", channel="geral", message=text) for text in said]
             assert [answer["seq"] for answer in written] == list(range(1, 11))
             assert {client.ask("status")["server"] for _ in range(4)} == {"a", "b"}, "both take requests"
-            rows = client.ask("history", channel="geral")["messages"]
+            rows = client.ask("history", channel="geral", min_index=written[-1]["index"])["messages"]
             assert [row["message"] for row in rows] == said

@@ -65,7 +65,7 @@ def test_bots_send_the_requested_number_of_messages(process_cluster):
     finished = run("bot", "--broker", process_cluster.frontend, "--count", "2", "--rate", "100", "--messages", "5")
     assert finished.returncode == 0, finished.stderr
     assert re.search(r"\b10\b", finished.stderr)
-    users = process_cluster.chat(commands("/users")).stdout
+    users = process_cluster.chat(commands("/login ana", "/users")).stdout  # the login orders this read
     assert re.search(r"\bbot1\b", users)
     assert re.search(r"\bbot2\b", users)
 
