@@ -7,6 +7,11 @@ from coreto.core.settings import Settings
 from coreto.simulator.cluster.checkers import ViolationError
 from coreto.wire.services import TEACHER
 from tests.simulator.cluster.best_coordinator import FAULT_KINDS, Fault, ObservedRun, check_choice
+from tests.support.variants import marked
+
+
+def faults_in(text):
+    return [Fault(*words.split()) for words in text.split(",")]
 
 
 @pytest.mark.parametrize(
@@ -21,15 +26,21 @@ from tests.simulator.cluster.best_coordinator import FAULT_KINDS, Fault, Observe
     ],
 )
 def test_least_impaired_server_becomes_coordinator(faults, coordinator):
-    assert check_choice(0, 3, [Fault(*words.split()) for words in faults.split(",")]) == coordinator
+    assert check_choice(0, 3, faults_in(faults)) == coordinator
 
 
-@pytest.mark.nightly("every pair of faults")
-@pytest.mark.parametrize("first", [kind for kind in FAULT_KINDS if kind != "kill"])
-@pytest.mark.parametrize("second", FAULT_KINDS)
-@pytest.mark.parametrize("second_server", ["s1", "s2"])
-def test_cluster_settles_on_a_fast_coordinator_under_any_two_faults(first, second, second_server):
-    assert check_choice(1, 3, [Fault(first, "s3"), Fault(second, second_server)])
+PAIRS = [
+    f"{first} s3, {second} {server}"
+    for first in FAULT_KINDS
+    for second in FAULT_KINDS
+    for server in ("s1", "s2")
+    if first != "kill"
+]
+
+
+@pytest.mark.parametrize("faults", marked(PAIRS, pytest.mark.nightly("a further pair"), but=["proxy s3, broker s2"]))
+def test_cluster_settles_on_a_fast_coordinator_under_any_two_faults(faults):
+    assert check_choice(1, 3, faults_in(faults))
 
 
 def test_simulator_detects_a_coordinator_much_slower_than_the_best_candidate():
@@ -37,7 +48,6 @@ def test_simulator_detects_a_coordinator_much_slower_than_the_best_candidate():
         check_choice(0, 3, [Fault("loss", "s3")], Settings(preempt=False))
 
 
-@pytest.mark.nightly("CI tests the comparison with the best coordinator")
 def test_simulator_detects_a_coordinator_slower_than_its_predecessor(monkeypatch):
     monkeypatch.setattr("tests.simulator.cluster.best_coordinator.ObservedRun.measure_wait", lambda _run: 0.4)
     monkeypatch.setattr("tests.simulator.cluster.best_coordinator._wait_under", lambda *_: 0.2)

@@ -10,6 +10,7 @@ from coreto.simulator.cluster.checkers import ViolationError
 from tests.simulator.cluster.crowd import Crowd
 
 LEVELS = ["session", "linear"]
+FURTHER = pytest.mark.nightly("a further seed or level")
 
 
 @pytest.mark.parametrize("level", LEVELS)
@@ -18,19 +19,18 @@ def test_readers_cause_no_election_or_failed_write(level):
     assert codes["ok"] > codes["overloaded"]
 
 
-def test_expensive_linear_reads_do_not_make_the_coordinator_look_slow():
-    run = Crowd(6, 3)
-    run.check_load(waves=15, level="linear")
-    assert run.coordinator == "s3"
-
-
-@pytest.mark.nightly("long enough for a handover")
-@pytest.mark.parametrize("level", LEVELS)
-@pytest.mark.parametrize("seed", range(1, 7))
+@pytest.mark.parametrize(
+    ("seed", "level"),
+    [
+        (6, "linear"),  # these reads are expensive enough to make the coordinator look slow
+        *(pytest.param(seed, level, marks=FURTHER) for seed in range(1, 4) for level in LEVELS),
+    ],
+)
 def test_lasting_overload_causes_no_handover(seed, level):
-    run = Crowd(seed, 5 if seed % 2 else 3)
+    servers = 5 if seed % 2 else 3
+    run = Crowd(seed, servers)
     run.check_load(waves=15, level=level)
-    assert run.changes == 0
+    assert (run.changes, run.coordinator) == (0, f"s{servers}")
 
 
 def test_reads_succeed_even_if_every_server_has_a_very_slow_disk():

@@ -315,7 +315,6 @@ def test_liveness_checker_detects_a_majority_that_does_not_commit_in_time(monkey
         SlowLinkCheck(run.cluster, bandwidth=1000).run()
 
 
-@pytest.mark.nightly("simulates half a minute")
 def test_liveness_checker_detects_too_many_coordinator_changes():
     run = LastingFaults(2, 3)
     run.cluster.checkers.coordinators += 3
@@ -323,7 +322,6 @@ def test_liveness_checker_detects_too_many_coordinator_changes():
         run.check_slow_server(lasting_seconds=20)
 
 
-@pytest.mark.nightly("simulates half a minute")
 def test_liveness_checker_detects_a_coordinator_change_during_a_harmless_fault():
     run = LastingFaults(0, 3)
     run.cluster.servers["s1"].elect()

@@ -106,32 +106,16 @@ def test_damaged_voter_at_a_new_address_is_repaired_when_the_majority_needs_it()
     assert victim.address in survivor.disk.meta["addresses"]
 
 
-@pytest.mark.nightly("CI replaces every disk in turn")
-def test_server_with_a_new_disk_replaces_its_old_replica(stage):
-    """Scenario S11 and M5."""
-    victim = stage.follower()
-    old = victim.disk.replica
-    victim.crash()
-    stage.cluster.replace_disk(victim)
-    stage.run(2.0)
-    victim.start()
-    stage.run(10.0)
-    voters = {voter.replica for voter in victim.node.log.config.voters}
-    assert victim.disk.replica in voters
-    assert old not in voters
-    assert len(voters) == 3
-    assert len(stage.logs()) == 1
-
-
 @pytest.mark.parametrize(
     "looks_up_peers",
     [pytest.param(False, marks=pytest.mark.nightly("CI does the same with machines of their own")), True],
     ids=["one program", "machines of their own"],
 )
 def test_servers_that_lose_their_disks_one_by_one_can_vote_again(looks_up_peers):
-    """Until no founder of the cluster is left; then one more server joins."""
+    """Scenario S11 and M5, until no founder of the cluster is left; then one more server joins."""
     stage = Stage(looks_up_peers=looks_up_peers)
     for server in list(stage.cluster.servers.values()):
+        old = server.disk.replica
         server.crash()
         stage.cluster.replace_disk(server)
         server.start()
@@ -142,6 +126,8 @@ def test_servers_that_lose_their_disks_one_by_one_can_vote_again(looks_up_peers)
         stage.run(1.0)  # its former self leaves the voters
         assert server.node is not None
         assert server.node.replica.is_voter
+        voters = {voter.replica for voter in server.node.log.config.voters}
+        assert (server.disk.replica in voters, old in voters, len(voters)) == (True, False, 3)
     stage.cluster.add_server().start()
     stage.run(3.0)
     assert len(stage.logs()) == 1

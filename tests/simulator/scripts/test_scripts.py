@@ -28,6 +28,7 @@ VERDICT = re.compile(r"^# verdict: (.+)$", re.MULTILINE)
 SCENARIOS = range(1, 37)
 """The scenarios of replication.md §14: S1 to S36."""
 LONGEST = pytest.mark.nightly("simulates ten minutes; CI runs it without its rule, and replaces disks in test_churn.py")
+FURTHER = pytest.mark.nightly("a further script; CI runs all of them without the step checks")
 stem = attrgetter("stem")
 
 
@@ -54,8 +55,9 @@ def test_script_fails_when_its_protocol_rule_is_removed(path):
     assert getattr(caught.value, "invariant", "expect") == head(VERDICT, path)
 
 
-@pytest.mark.nightly("repeats every script; in CI, the search covers the step checks")
-@pytest.mark.parametrize("path", FILES, ids=stem)
+@pytest.mark.parametrize(
+    "path", marked(FILES, FURTHER, but=["S04-figure-8", "M2-one-voter-at-a-time"], name=stem), ids=stem
+)
 def test_protocol_script_also_passes_in_strict_mode(path):
     strict = re.sub(r"^stage .*", r"\g<0> strict", path.read_text("utf-8"), flags=re.MULTILINE)
     assert run_script(strict) == strict
