@@ -65,7 +65,7 @@ def test_polling_example_receives_pending_messages(tmp_path):
     assert run_python(tmp_path, "-c", patient + POLLING) == "0\n1\n2\n3 stored\n"
 
 
-@pytest.mark.nightly("mypy begins without a cache; CI runs the examples")
+@pytest.mark.nightly("however few the examples, mypy first has to analyse all of the client, which takes half a minute")
 def test_examples_pass_strict_mypy(tmp_path):
     files = []
     for number, example in enumerate(examples("docs/en/python.md")):

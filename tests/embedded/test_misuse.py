@@ -31,11 +31,11 @@ def test_unclosed_clients_in_reference_cycles_free_their_sockets(local, ana, roo
     wait_until(lambda: holdings() <= before, "the sockets are closed")
 
 
-@pytest.mark.nightly("interrupts a read once at each of its steps")
+@pytest.mark.parametrize("stride", [101, pytest.param(7, marks=pytest.mark.nightly("many more points"))])
 @pytest.mark.filterwarnings("ignore::ResourceWarning")  # pyzmq's, for a socket that was being opened
-def test_ctrl_c_at_any_point_in_the_first_receive_loses_no_message(ana, room):
+def test_ctrl_c_at_any_point_in_the_first_receive_loses_no_message(ana, room, stride):
     ana.publish("ana", room, "oi")
-    for step in range(1, 2000, 7):
+    for step in range(1, 2000, stride):
         with ana.subscribe(channel=room, after=0) as messages:
             kept = interrupted(partial(messages.receive, SECONDS), step)
             if kept is None:

@@ -4,10 +4,9 @@ import asyncio
 import itertools
 import secrets
 from contextlib import suppress
+from random import Random
 
 import pytest
-from hypothesis import HealthCheck, Phase, example, given, settings
-from hypothesis import strategies as st
 
 from coreto import GivenUpError, ProtocolError, RefusedError, TimedOutError
 from coreto.client.paging import Pager
@@ -18,7 +17,12 @@ from tests.support.variants import nightly_unless_repeated
 
 pytestmark = pytest.mark.processes
 
-SIZES = st.integers(1, TEXT_BYTES) | st.sampled_from([1, TEXT_BYTES])
+MEGABYTES = nightly_unless_repeated("sends megabytes")
+
+
+def draw_sizes(seed):
+    random = Random(seed)
+    return [random.choice([1, TEXT_BYTES, random.randint(1, TEXT_BYTES)]) for _text in range(random.randint(12, 30))]
 
 
 def text_of(number, size):
@@ -62,14 +66,14 @@ def check_history(client, where, texts, position_of):
         assert client.history(**where, after=position_of(whole[0]), before=position) == whole[1:number]
 
 
-@nightly_unless_repeated("sends megabytes; CI reads more rows than fit into a reply")
-@settings(
-    max_examples=repetitions(2),
-    phases=[Phase.explicit, Phase.generate],
-    suppress_health_check=[HealthCheck.function_scoped_fixture],
+@pytest.mark.parametrize(
+    "sizes",
+    [
+        pytest.param([1, TEXT_BYTES, 301, TEXT_BYTES], id="few"),
+        pytest.param([1, *[TEXT_BYTES] * 25], id="largest", marks=MEGABYTES),
+        *(pytest.param(draw_sizes(seed), id=f"seed {seed}", marks=MEGABYTES) for seed in range(repetitions(1))),
+    ],
 )
-@given(sizes=st.lists(SIZES, min_size=12, max_size=30))
-@example(sizes=[1, *[TEXT_BYTES] * 25])
 def test_history_search_and_subscriptions_return_messages_of_any_size_in_order(ana, patient_polls, sizes):
     sender, receiver = new_user(ana), new_user(ana)
     channel = ana.create_channel(f"c{secrets.token_hex(4)}")["channel"]
