@@ -9,20 +9,23 @@ import argparse
 import contextlib
 import importlib
 import inspect
+import io
 import json
 import re
 import shutil
 import tempfile
 from collections import defaultdict
 from pathlib import Path
+from subprocess import CompletedProcess
+from unittest.mock import patch
 
 import msgspec
 
 import coreto
+from coreto.cli import main
 from coreto.cli.parser import build
 from tests.support.captures import BROKER, CLIENTS, System, pcap
 from tests.support.pages import shown_cluster
-from tests.support.program import run
 
 MODULES = ("coreto", "coreto.client")
 DRAWING = ("coreto.views.picture.draw", ("draw_svg", "draw_text", "plot_svg", "plot_text"))
@@ -159,6 +162,16 @@ def on_files():
         yield from json_keys("tap run.pcap.gz", {"findings": documents("tap", "mistake.pcap")[-1]["findings"]})
     heads = run(*BENCH.split()).stdout.splitlines()[0].split(",")
     yield from (("column bench --csv", f"{place}:{head}") for place, head in enumerate(heads, 1))
+
+
+def run(*arguments):
+    """Run a command in this process, with an empty input. A new interpreter for each would take a minute."""
+    with patch("sys.stdin", io.StringIO()), contextlib.redirect_stdout(io.StringIO()) as output:
+        try:
+            status = main([*map(str, arguments)])
+        except SystemExit as end:
+            status = end.code
+    return CompletedProcess(arguments, status, output.getvalue())
 
 
 def documents(*arguments):
