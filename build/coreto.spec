@@ -1,11 +1,13 @@
 # What PyInstaller makes of the installed package: the folder `coreto`, and the file `coreto-file` (scripts/build).
 
+import gc
 import os
 import shutil
 import subprocess
 import sys
 from pathlib import Path
 
+from PyInstaller.lib.modulegraph import util
 from PyInstaller.utils.hooks import collect_data_files, collect_submodules
 
 HERE = Path(SPECPATH)
@@ -13,12 +15,16 @@ sys.path.insert(0, str(HERE))
 
 import glibc
 import licences
+import quick_scan
 from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.exercises.workers.worker_process import PACKAGED_NAME
 from coreto.launcher.program.unpacked import MARKER
 from coreto.teaching.manual import documents, linked_sources
 
 WORK = Path(os.environ["CORETO_BUILD_WORK"])
+
+util.iterate_instructions = quick_scan.wanted_instructions
+gc.disable()  # the analysis holds millions of syntax nodes, and the collector would visit them again and again
 
 # Never used here: test suites, other terminals, other event loops, TLS (hashlib has its own digests; ours are CRC-32
 # and BLAKE2, which never come from OpenSSL), what only installs or builds packages, and copies in C of what is fast enough

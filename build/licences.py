@@ -113,21 +113,18 @@ def gpl_3(records: Iterable[dict[str, Any]], prefix: Path) -> str:
 
 def of_libraries(libraries: Iterable[str]) -> Iterator[tuple[str, str]]:
     """Yield the licences of libraries of the system, where it keeps them by package (Debian and its children)."""
-    packages = {package for library in libraries if (package := package_of(library))}
-    for package in sorted(packages):
+    for package in sorted(packages_of(libraries)):
         text = Path("/usr/share/doc") / package / "copyright"
         if text.is_file():
             yield package, text.read_text("utf-8", "replace")
 
 
-def package_of(library: str) -> str:
-    """Return the package that brought a file, "" if none did."""
-    names = {library, str(Path(library).resolve())}
-    for name in sorted(names | {name.removeprefix("/usr") for name in names}):
-        try:
-            found = subprocess.run(["dpkg-query", "-S", name], capture_output=True, text=True, check=False)
-        except FileNotFoundError:
-            return ""
-        if found.returncode == 0:
-            return found.stdout.partition(":")[0]
-    return ""
+def packages_of(libraries: Iterable[str]) -> set[str]:
+    """Return the packages that brought these files. One query is enough, and each reads the system's whole database."""
+    names = {name for library in libraries for name in (library, str(Path(library).resolve()))}
+    names |= {name.removeprefix("/usr") for name in names}
+    try:
+        found = subprocess.run(["dpkg-query", "-S", *names], capture_output=True, text=True, check=False)
+    except FileNotFoundError:
+        return set()
+    return {line.partition(":")[0] for line in found.stdout.splitlines()}

@@ -52,7 +52,8 @@ def prepare() -> Path:
     wanted = f"{checksum} {sys.base_prefix} {glibc.FLOOR}"
     # What was deleted from the package must not come back from an earlier build.
     shutil.rmtree(ROOT / ".cache" / "build", ignore_errors=True)
-    install = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check")
+    # PyInstaller compiles the sources itself, and most of them never run here.
+    install = ("-m", "pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check")
     if stamp.exists() and stamp.read_text("utf-8") == wanted:
         run(inside, *install, "--no-deps", "--force-reinstall", ".")
     else:

@@ -27,6 +27,8 @@ LAUNCHERS = {
 """What is double-clicked, and its name on that system; on Windows it is the program itself."""
 ICONS = {"linux": "coreto.svg", "darwin": "coreto.icns", "win32": "coreto.ico"}
 MEBIBYTE = 2**20
+COMPRESSION_LEVEL = 6
+"""For the single file. PyInstaller's own level, 9, takes several times as long, and saves less than 1%."""
 
 
 def main() -> int:
@@ -96,7 +98,8 @@ def build(dist: Path) -> dict[str, Path]:
     command = [sys.executable, "-m", "PyInstaller", "--noconfirm", "--log-level", "WARN"]
     command += ["--workpath", str(WORK / "pyinstaller"), "--distpath", str(made), str(BUILD / "coreto.spec")]
     print("+", *command, file=sys.stderr, flush=True)
-    subprocess.run(command, env={**os.environ, "CORETO_BUILD_WORK": str(WORK / "parts")}, cwd=ROOT, check=True)
+    settings = {"CORETO_BUILD_WORK": str(WORK / "parts"), "PYINSTALLER_ZLIB_COMPRESSION_LEVEL": str(COMPRESSION_LEVEL)}
+    subprocess.run(command, env={**os.environ, **settings}, cwd=ROOT, check=True)
     complete(made / "coreto")
     archive.pack(made / "coreto", made / "coreto.zip")
     (file,) = made.glob("coreto-file*")
