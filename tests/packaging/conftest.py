@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import sys
+import venv
 from pathlib import Path
 
 import pytest
@@ -46,7 +47,30 @@ def wheel(tree: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 @machine_network()
-def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def installed(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The folder with the programs of an empty environment in which the wheel was installed."""
+    home = tmp_path_factory.mktemp("empty")
+    venv.create(home)
+    programs = home / ("Scripts" if os.name == "nt" else "bin")
+    pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check", "--python", programs / "python"]
+    subprocess.run([*pip, "install", "--no-compile", wheel], check=True)
+    return programs
+
+
+def build_sources() -> dict[Path, int]:
+    """Return everything in build/ but Python's own cache, with the time of its last change."""
+    paths = [path for path in (ROOT / "build").rglob("*") if "__pycache__" not in path.parts]
+    return {path: path.stat().st_mtime_ns for path in paths}
+
+
+@pytest.fixture(scope="session")
+def sources_before_build() -> dict[Path, int]:
+    return build_sources()
+
+
+@pytest.fixture(scope="session")
+@machine_network()
+def dist(tmp_path_factory: pytest.TempPathFactory, sources_before_build: dict[Path, int]) -> Path:
     """The results of scripts/build, which tries each. DIST=FOLDER takes those of an earlier build.
 
     Use it only in test_programs.py. Another file may go to another worker, whose build would delete this one's files.

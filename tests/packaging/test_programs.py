@@ -9,6 +9,7 @@ import shutil
 import signal
 import subprocess
 import sys
+from functools import cache
 from pathlib import Path
 from urllib.request import ProxyHandler, build_opener
 
@@ -19,7 +20,7 @@ from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.launcher.program.unpacked import PREFIX
 from coreto.simulator.puzzles.reading import puzzles
 from coreto.web.server.bundle import bundle
-from tests.packaging.conftest import ROOT
+from tests.packaging.conftest import ROOT, build_sources
 from tests.packaging.exercise_trial import EVERY_EXPORT, try_exercises
 from tests.packaging.manual_trial import check_manual
 from tests.support.cluster import LOGGED
@@ -45,20 +46,40 @@ every_kind = pytest.mark.parametrize("kind", KINDS)
 one_file_in_ci = pytest.mark.parametrize(
     "kind", marked(KINDS, pytest.mark.nightly("the folder has the same inside as the one file"), only=["folder"])
 )
+FROM_WHEEL = pytest.mark.nightly("the same with the installed wheel, from which the programs are built")
+one_file_in_ci_and_wheel = pytest.mark.parametrize(
+    "kind", [*one_file_in_ci.args[1], pytest.param("wheel", marks=FROM_WHEEL)]
+)
 
 
-@pytest.fixture
-def settings(tmp_path):
-    """An environment with temporary folders for files and data."""
-    (tmp_path / "temporary").mkdir()
-    places = {"TMPDIR": str(tmp_path / "temporary"), "XDG_DATA_HOME": str(tmp_path)}
+@pytest.fixture(scope="module")
+def command_of(request):
+    """Returns how a kind of program is started. Only that kind is built."""
+
+    def command_of(kind):
+        if kind in KINDS:
+            return [request.getfixturevalue("programs")[kind]]
+        installed = request.getfixturevalue("installed")
+        return {"wheel": [installed / "coreto"], "module": [installed / "python", "-m", "coreto"]}[kind]
+
+    return command_of
+
+
+def settings_in(folder):
+    """Return an environment that keeps temporary files and data in this folder."""
+    (folder / "temporary").mkdir()
+    places = {"TMPDIR": str(folder / "temporary"), "XDG_DATA_HOME": str(folder)}
     return {**environment(), **places, "CORETO_BASE_PORT": str(free_base_port())}
 
 
 @pytest.fixture
-def unpacked(tmp_path):
-    """The folders into which the one-file program has unpacked itself."""
-    return lambda: list((tmp_path / "temporary").glob(f"{PREFIX}*"))
+def settings(tmp_path):
+    return settings_in(tmp_path)
+
+
+def unpacked(settings):
+    """Return the folders into which the one-file program has unpacked itself."""
+    return list(Path(settings["TMPDIR"]).glob(f"{PREFIX}*"))
 
 
 def call(program, settings, *arguments, commands=""):
@@ -83,6 +104,12 @@ def test_file_names_contain_the_version_and_the_system_and_a_checksum(dist):
         assert path.with_name(f"{path.name}.sha256").read_text() == f"{digest}  {path.name}\n"
 
 
+@pytest.mark.usefixtures("dist")
+def test_installing_writes_nothing_into_the_build_folder(sources_before_build):
+    """By default, setuptools would work there."""
+    assert build_sources() == sources_before_build
+
+
 def test_package_contains_licences_and_launchers(programs):
     folder = programs["folder"].parent
     licences = (folder / "LICENCES.txt").read_text("utf-8")
@@ -101,10 +128,13 @@ def test_program_runs_in_a_debian_without_python(programs, kind):
         clean_root.prove(programs[kind], ROOT / ".cache/clean-root")  # raises an error if its self-test fails
 
 
-@one_file_in_ci
-def test_packaged_program_contains_the_guide(programs, settings, kind):
-    finished = call(programs[kind], settings, "guide", "first-chat", "--lang", "en")
+@one_file_in_ci_and_wheel
+def test_packaged_program_contains_the_guide(command_of, settings, kind, tmp_path):
+    (program,) = command_of(kind)
+    finished = call(program, settings, "guide", "first-chat", "--lang", "en")
     assert finished.stdout.startswith("First chat and"), finished.stderr
+    finished = call(program, settings, "guide", "--save", tmp_path / "course")
+    assert (tmp_path / "course/protocol/starters/client.py").exists(), finished.stderr
 
 
 @one_file_in_ci
@@ -126,18 +156,22 @@ def test_packaged_program_runs_an_exercise_with_the_debugger_and_the_listed_modu
     assert "it arrived before it was sent" in Path("failure.html").read_text("utf-8")
 
 
-@pytest.mark.nightly("CI runs one exercise in the one-file program")
+@pytest.mark.nightly(
+    "a dozen starts of the one file, and the real limits of time and memory, which it has no option to lower"
+)
 def test_packaged_program_grades_a_zip_of_exercise_submissions(programs, settings, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     try_exercises(lambda *words, **typed: call(programs["file"], settings, *words, **typed).stdout, tmp_path)
 
 
-@every_kind
-def test_packaged_program_executes_commands_without_a_terminal(programs, settings, kind):
+@pytest.mark.parametrize("kind", [*KINDS, *(pytest.param(kind, marks=FROM_WHEEL) for kind in ("wheel", "module"))])
+def test_packaged_program_executes_commands_without_a_terminal(command_of, settings, kind, tmp_path):
     commands = "/login ana\n/channel geral\n/publish geral oi\n/history geral\n"
-    finished = call(programs[kind], settings, commands=commands)
+    program, *arguments = command_of(kind)
+    finished = call(program, settings, *arguments, commands=commands)
     assert finished.returncode == 0, finished.stderr
     assert "<ana> oi" in finished.stdout
+    assert (tmp_path / "coreto").is_dir(), "the data is in the user's folder"
 
 
 @one_file_in_ci
@@ -149,20 +183,12 @@ def test_packaged_program_contains_both_languages(programs, settings, kind):
         assert finished.stderr.count("\n") == 1
 
 
-@pytest.mark.nightly("simulates two whole clusters; CI runs an exercise in the packaged program")
+@pytest.mark.nightly("only two whole seeds start several processes, and a packaged program cannot shorten them")
 @one_file_in_ci
-def test_packaged_simulator_uses_several_processes(programs, settings, kind, unpacked):
+def test_packaged_simulator_uses_several_processes(programs, settings, kind):
     finished = call(programs[kind], settings, "simulate", "--seeds", "0-1", "--servers", "3", "--jobs", "2")
     assert finished.returncode == 0, finished.stdout + finished.stderr
-    assert unpacked() == []
-
-
-@one_file_in_ci
-def test_packaged_program_serves_the_web_interface(family, kind):
-    address = family(kind).ready["page"].partition("#")[0]
-    with build_opener(ProxyHandler({})).open(f"{address}files/main.js", timeout=SECONDS) as answer:
-        assert answer.read().decode() == bundle("main.js")
-    check_manual(address)
+    assert unpacked(settings) == []
 
 
 @pytest.mark.nightly("a stage with a browser would build the programs a second time")
@@ -189,7 +215,7 @@ def test_browser_does_not_inherit_the_packaged_libraries(programs, settings, tmp
     assert noted.read_text().startswith("/opt/own http://")
 
 
-@pytest.mark.nightly("installs a desktop")
+@pytest.mark.nightly("installs a desktop before it can take a single picture")
 def test_screenshot_script_captures_a_successful_and_a_failed_start(tree, dist, tmp_path):
     checkout = tmp_path / "checkout"
     shutil.copytree(tree / "scripts", checkout / "scripts")
@@ -266,8 +292,10 @@ def test_moved_executable_can_restart_a_server_chat_and_quit(prompt, kind, misha
     assert process.returncode == needs_files, "a script fails if one of its commands did"
 
 
-@pytest.mark.nightly("CI moves both programs under a cluster of threads")
-@pytest.mark.parametrize(("kind", "mishap"), [("folder", move_away), ("file", replace_by_another)])
+@pytest.mark.parametrize(
+    ("kind", "mishap"),
+    [("folder", move_away), pytest.param("file", replace_by_another, marks=pytest.mark.nightly("a further mishap"))],
+)
 def test_moved_executable_explains_a_failed_process_start_and_keeps_chatting(prompt, kind, mishap):
     program, process, ask = prompt(kind, "--processes")
     children = Path("/proc").glob("[0-9]*/cmdline")
@@ -293,6 +321,7 @@ class Family:
     """A cluster of processes: the boot program, the launcher and the roles."""
 
     def __init__(self, program, settings, errors):
+        self.settings = settings
         self._errors = errors
         command = [program, "up", "--processes", "--no-repl", "--ready-json", "--ephemeral"]
         with errors.open("wb") as file:
@@ -381,17 +410,6 @@ def test_packaged_program_stops_normally_and_leaves_no_files(family, tmp_path, k
     assert cluster.warnings() == []
 
 
-@one_file_in_ci
-def test_killed_role_process_is_restarted_and_leaves_no_temporary_folder(family, kind, unpacked):
-    cluster = family(kind)
-    folders = unpacked()
-    assert len(folders) == (1 if kind == "file" else 0)
-    os.kill(cluster.roles["s1"], signal.SIGKILL)
-    wait_until(lambda: not is_running(cluster.roles["s1"]), "the end of s1")
-    wait_until(lambda: "s1 crashed (SIGKILL) and is being restarted" in cluster.errors(), "that it crashed")
-    assert unpacked() == folders
-
-
 @pytest.mark.parametrize(
     ("kind", "whom"),
     # Only the one-file program has a boot process of its own.
@@ -402,31 +420,68 @@ def test_killed_role_process_is_restarted_and_leaves_no_temporary_folder(family,
         pytest.param("file", "boot launcher", marks=FURTHER_KILL),
     ],
 )
-def test_child_processes_exit_if_the_program_is_killed(family, programs, settings, kind, whom, unpacked):
+def test_child_processes_exit_if_the_program_is_killed(family, programs, settings, kind, whom):
     cluster = family(kind)
     for number in {getattr(cluster, who) for who in whom.split()}:
         os.kill(number, signal.SIGKILL)
     cluster.wait_gone()
     assert call(programs[kind], settings, "up", "--ephemeral", commands="/login ana\n").returncode == 0
-    assert unpacked() == []
+    assert unpacked(settings) == []
 
 
-def test_folder_of_a_program_that_was_killed_while_unpacking_is_deleted_later(programs, settings, unpacked):
+def test_folder_of_a_program_that_was_killed_while_unpacking_is_deleted_later(programs, settings):
     command = [programs["file"], "up", "--no-repl"]
     with subprocess.Popen(command, env=settings, start_new_session=True) as boot:
-        while not any(any(folder.iterdir()) for folder in unpacked()):
+        while not any(any(folder.iterdir()) for folder in unpacked(settings)):
             assert boot.poll() is None
         os.killpg(boot.pid, signal.SIGKILL)
-    (folder,) = unpacked()
+    (folder,) = unpacked(settings)
     os.utime(folder, (0, 0))
     assert call(programs["file"], settings, "--version").returncode == 0
-    assert unpacked() == []
+    assert unpacked(settings) == []
 
 
-def test_two_running_programs_do_not_affect_each_other(family, programs, settings, unpacked):
-    cluster = family("file")
-    (folder,) = unpacked()
-    settings["CORETO_BASE_PORT"] = str(free_base_port())
+# A running cluster. These tests come last, because their cluster runs until the end of the file.
+
+
+@pytest.fixture(scope="module")
+def shared_family(command_of, tmp_path_factory):
+    """Returns the cluster of processes of a kind of program."""
+    with contextlib.ExitStack() as stack:
+
+        @cache
+        def start(kind):
+            (program,) = command_of(kind)
+            folder = tmp_path_factory.mktemp(kind)
+            return stack.enter_context(contextlib.closing(Family(program, settings_in(folder), folder / "errors")))
+
+        yield start
+
+
+@one_file_in_ci_and_wheel
+def test_packaged_program_serves_the_web_interface(shared_family, kind):
+    address = shared_family(kind).ready["page"].partition("#")[0]
+    with build_opener(ProxyHandler({})).open(f"{address}files/main.js", timeout=SECONDS) as answer:
+        assert answer.read().decode() == bundle("main.js")
+    check_manual(address)
+
+
+def test_two_running_programs_do_not_affect_each_other(shared_family, programs):
+    cluster = shared_family("file")
+    (folder,) = unpacked(cluster.settings)
+    settings = cluster.settings | {"CORETO_BASE_PORT": str(free_base_port())}
     assert call(programs["file"], settings, "up", "--ephemeral", commands="/login ana\n").returncode == 0
-    assert unpacked() == [folder]
+    assert unpacked(settings) == [folder]
     assert all(map(is_running, cluster.everyone()))
+
+
+@one_file_in_ci
+def test_killed_role_process_is_restarted_and_leaves_no_temporary_folder(shared_family, kind):
+    cluster = shared_family(kind)
+    folders = unpacked(cluster.settings)
+    assert len(folders) == (1 if kind == "file" else 0)
+    killed = cluster.roles.pop("s1")
+    os.kill(killed, signal.SIGKILL)
+    wait_until(lambda: not is_running(killed), "the end of s1")
+    wait_until(lambda: "s1 crashed (SIGKILL) and is being restarted" in cluster.errors(), "that it crashed")
+    assert unpacked(cluster.settings) == folders

@@ -1,96 +1,30 @@
-"""The wheel in an empty environment, the sdist, and the folder build/, which setuptools must not change."""
+"""The wheel in an empty environment, and the sdist. test_programs.py runs more commands of the installed wheel."""
 
-import json
-import os
 import subprocess
 import sys
 import tarfile
-import venv
 import zipfile
-from pathlib import Path
 
 import pytest
 
 from tests.packaging.conftest import pip_wheel
-from tests.packaging.manual_trial import check_manual
 from tests.support.own_network import machine_network
-from tests.support.ports import free_base_port
 from tests.support.program import environment
 
-pytestmark = [
-    pytest.mark.processes,
-    pytest.mark.timeout(600),
-    pytest.mark.nightly("in CI, the build of the programs installs the package and tries it"),
-]
+pytestmark = [pytest.mark.processes, pytest.mark.timeout(600)]
 
-PIP = ("-m", "pip", "--quiet", "--disable-pip-version-check")
 SECONDS = 120
 
 
-@pytest.fixture(scope="module")
-@machine_network()
-def inside(wheel, tmp_path_factory):
-    """The folder with the programs of an environment in which the wheel is installed."""
-    home = tmp_path_factory.mktemp("empty")
-    venv.create(home)
-    programs = home / ("Scripts" if os.name == "nt" else "bin")
-    subprocess.run(
-        [sys.executable, *PIP, "--python", programs / "python", "install", "--no-compile", wheel], check=True
+@pytest.mark.nightly("builds and installs a wheel; in CI, the build runs the self-test of each packaged program")
+def test_installed_program_passes_its_selftest_in_portuguese(installed, tmp_path):
+    command = [installed / "coreto", "selftest", "--lang", "pt"]
+    settings = environment() | {"XDG_DATA_HOME": str(tmp_path)}
+    finished = subprocess.run(
+        command, input="", capture_output=True, text=True, env=settings, cwd=tmp_path, timeout=SECONDS, check=False
     )
-    return programs
-
-
-def call(home, *command, commands=""):
-    """Run a program to its end, outside this checkout."""
-    settings = {"XDG_DATA_HOME": str(home), "CORETO_BASE_PORT": str(free_base_port())}
-    return subprocess.run(
-        command,
-        input=commands,
-        capture_output=True,
-        text=True,
-        env={**environment(), **settings},
-        cwd=home,
-        timeout=SECONDS,
-        check=False,
-    )
-
-
-@pytest.mark.parametrize("words", [["coreto"], ["python", "-m", "coreto"]], ids=" ".join)
-def test_installed_wheel_starts_a_cluster(inside, tmp_path, words):
-    commands = "/login ana\n/channel geral\n/publish geral oi\n/history geral\n"
-    finished = call(tmp_path, inside / words[0], *words[1:], commands=commands)
-    assert finished.returncode == 0, finished.stderr
-    assert "<ana> oi" in finished.stdout
-    assert (tmp_path / "coreto").is_dir(), "the data is in the user's folder"
-
-
-def test_installed_program_passes_its_selftest_in_portuguese(inside, tmp_path):
-    finished = call(tmp_path, inside / "coreto", "selftest", "--lang", "pt")
     assert finished.returncode == 0, finished.stdout + finished.stderr
     assert "funciona nesta máquina" in finished.stdout
-
-
-def test_installed_wheel_contains_the_guide(inside, tmp_path):
-    finished = call(tmp_path, inside / "coreto", "guide", "--save", "course")
-    assert finished.returncode == 0, finished.stderr
-    assert (tmp_path / "course/protocol/starters/client.py").exists()
-
-
-def test_installed_wheel_serves_the_manual(inside, tmp_path):
-    command = [
-        inside / "coreto",
-        "up",
-        "--no-repl",
-        "--ready-json",
-        "--ephemeral",
-        "--base-port",
-        str(free_base_port()),
-    ]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment(), cwd=tmp_path) as process:
-        try:
-            check_manual(json.loads(process.stdout.readline())["page"].partition("#")[0])
-        finally:
-            process.terminate()
 
 
 def contents(wheel):
@@ -99,6 +33,7 @@ def contents(wheel):
         return {name: file.read(name) for name in file.namelist()}
 
 
+@pytest.mark.nightly("compares two whole builds, each in an environment that it has to install first")
 @machine_network()
 def test_sdist_builds_the_same_wheel(tree, wheel, tmp_path):
     # Not in the checkout, because its folder build/ has the name of the tool.
@@ -111,17 +46,3 @@ def test_sdist_builds_the_same_wheel(tree, wheel, tmp_path):
     assert tracked
     assert tracked <= names
     assert contents(pip_wheel(sdist, tmp_path / "again")) == contents(wheel)
-
-
-def state(folder: Path):
-    """Return every file in a folder with the time of its last change."""
-    return {path: path.stat().st_mtime_ns for path in [folder, *folder.rglob("*")]}
-
-
-@machine_network()
-def test_installing_writes_nothing_into_the_build_folder(tree, tmp_path):
-    before = state(tree / "build")
-    command = [sys.executable, *PIP, "install", "--no-deps", "--no-compile", "--target", tmp_path / "there", tree]
-    subprocess.run(command, check=True)
-    assert (tmp_path / "there" / "coreto" / "__main__.py").exists()
-    assert state(tree / "build") == before
