@@ -68,5 +68,6 @@ def test_subscribers_resume_even_if_the_broker_keeps_their_reads(monkeypatch, is
     monkeypatch.setattr(Dispatch, "_send_linear_reads", lambda *_arguments: None)
     if is_patient_for_ever:
         monkeypatch.setattr(fetch_schedule, "PATIENCE", 1e9)
-    lags = [worst_lag(seed, is_election_slow=is_slow) for seed in SEEDS for is_slow in (False, True)]
-    assert (max(lags) > LAG_MAX) == is_patient_for_ever, lags
+    lags = (worst_lag(seed, is_election_slow=is_slow) for seed in SEEDS for is_slow in (False, True))
+    long_lag = next((lag for lag in lags if lag > LAG_MAX), None)
+    assert (long_lag is not None) == is_patient_for_ever, long_lag

@@ -15,17 +15,23 @@ from tests.support.program import run
 
 pytestmark = pytest.mark.processes
 
+SEEDS = [7, pytest.param(1, marks=pytest.mark.nightly("a further seed"))]
 SCRIPT = "# The coordinator dies.\nstage 3\nrun 1\ncrash s3\nrun 2\nexpect coordinator s2\n"
 
 
+@pytest.fixture(scope="module", params=SEEDS)
+def seed(request):
+    return request.param
+
+
 @pytest.fixture(scope="module")
-def recorded():
+def recorded(seed):
     events = []
-    return run_seed(7, 3, sink=events.append), events
+    return run_seed(seed, 3, sink=events.append), events
 
 
-def test_same_seed_gives_the_same_run_with_and_without_a_journal(recorded):
-    assert recorded[0] == run_seed(7, 3)
+def test_same_seed_gives_the_same_run_with_and_without_a_journal(seed, recorded):
+    assert recorded[0] == run_seed(seed, 3)
 
 
 def test_every_received_message_was_sent_before(recorded):
@@ -48,17 +54,16 @@ def test_runtime_monitor_finds_no_violation_in_a_simulated_journal(recorded):
     assert violations == []
 
 
-@pytest.mark.nightly("draws and exports a long journal; CI records that of a script")
-def test_journal_of_a_simulated_run_can_be_drawn_and_exported(tmp_path):
+def test_journal_of_a_simulated_run_can_be_drawn_and_exported(seed, run_cli, tmp_path):
     journal = tmp_path / "seed.jsonl"
-    finished = run("simulate", "--seeds", "7", "--journal", journal, "--lang", "en")
+    finished = run_cli("simulate", "--seeds", seed, "--journal", journal)
     assert (finished.returncode, f"coreto open {journal}" in finished.stderr) == (0, True)
-    assert "s3" in run("diagram", journal, "--around", "coordinator").stdout
-    assert run("export", "page", journal, "--output", tmp_path / "seed.html").returncode == 0
+    assert "s3" in run_cli("diagram", journal, "--around", "coordinator").stdout
+    assert run_cli("export", "page", journal, "--output", tmp_path / "seed.html").returncode == 0
 
 
-def test_simulate_command_refuses_to_write_one_journal_for_several_seeds(tmp_path):
-    finished = run("simulate", "--seeds", "3-4", "--journal", tmp_path / "seed.jsonl", "--lang", "en")
+def test_simulate_command_refuses_to_write_one_journal_for_several_seeds(run_cli, tmp_path):
+    finished = run_cli("simulate", "--seeds", "3-4", "--journal", tmp_path / "seed.jsonl")
     assert (finished.returncode, "--seeds 3" in finished.stderr, list(tmp_path.iterdir())) == (2, True, [])
 
 
@@ -83,9 +88,9 @@ def test_failing_simulation_prints_a_command_that_records_the_violation_in_a_jou
     ],
     ids=["plain", "notepad", "web page"],
 )
-def test_play_command_runs_a_custom_script_and_records_a_journal(saved, tmp_path):
+def test_play_command_runs_a_custom_script_and_records_a_journal(saved, run_cli, tmp_path):
     (tmp_path / "mine.txt").write_bytes(saved)
-    finished = run("play", tmp_path / "mine.txt", "--to-the-end", "--journal", tmp_path / "mine.jsonl", "--lang", "en")
+    finished = run_cli("play", tmp_path / "mine.txt", "--to-the-end", "--journal", tmp_path / "mine.jsonl")
     assert finished.returncode == 0, finished
     events = read_journal(tmp_path / "mine.jsonl")[1]
     assert [event.text for event in events if isinstance(event, Explained)] == ["The coordinator dies."]
@@ -112,13 +117,13 @@ def test_steps_that_were_undone_are_not_in_the_journal(tmp_path):
         ("stage 3\nrun 1\nexpect coordinator s1\n", 1, "Expected `coordinator s1`"),
     ],
 )
-def test_invalid_script_reports_its_line_and_cause(text, status, said, tmp_path):
+def test_invalid_script_reports_its_line_and_cause(text, status, said, run_cli, tmp_path):
     (tmp_path / "mine.txt").write_text(text)
-    finished = run("play", tmp_path / "mine.txt", "--to-the-end", "--lang", "en")
+    finished = run_cli("play", tmp_path / "mine.txt", "--to-the-end")
     assert finished.returncode == status
     assert said in finished.stdout + finished.stderr
 
 
-def test_missing_script_is_reported(tmp_path):
-    finished = run("play", tmp_path / "none.txt", "--lang", "en")
+def test_missing_script_is_reported(run_cli, tmp_path):
+    finished = run_cli("play", tmp_path / "none.txt")
     assert (finished.returncode, "none.txt cannot be read" in finished.stderr) == (2, True)

@@ -14,6 +14,8 @@ the broker, as few do in the first eight. In seed 197 the computers go to sleep 
 a coordinator enters the slow-link check with lengthened timeouts."""
 OPERATIONS_MIN = 200
 """The median run must have at least this many client operations."""
+COMMON_FAULTS = {"crash", "partition", "pause", "broker crash", "proxy crash", "change", "move", "slowdown"}
+ALL_FAULTS = COMMON_FAULTS | {"disk failure", "reference crash", "members changed", "broken connection", "table damage"}
 SLOW_SEEDS = {3: (0, 2, 5, 6, 22, 43, 197), 5: (1000, 1001, 1003, 1004, 1005, 1006, 1007)}
 FURTHER = nightly_unless_repeated("a long run; CI has short ones with three and with five servers")
 RUNS = [
@@ -31,16 +33,21 @@ def test_random_run_violates_no_invariant(servers, seed):
     assert not run_once(seed, servers).violation
 
 
-@nightly_unless_repeated("needs the runs of all seeds")
 @pytest.mark.timeout(repetitions(300))
-@pytest.mark.parametrize("servers", SEEDS)
-def test_random_runs_have_enough_operations_and_every_kind_of_fault(servers):
-    found = [run_once(seed, servers) for seed in SEEDS[servers]]
+@pytest.mark.parametrize(
+    ("servers", "seeds", "expected_kinds"),
+    [
+        pytest.param(3, (1, 3, 4, 7), COMMON_FAULTS, id="short runs"),
+        *(
+            pytest.param(servers, SEEDS[servers], ALL_FAULTS, id=f"{servers} servers", marks=FURTHER)
+            for servers in SEEDS
+        ),
+    ],
+)
+def test_random_runs_have_enough_operations_and_every_kind_of_fault(servers, seeds, expected_kinds):
+    found = [run_once(seed, servers) for seed in seeds]
     counts = sorted(report.operations for report in found)
     assert counts[len(counts) // 2] >= OPERATIONS_MIN
     kinds = {kind for report in found for kind, count in report.faults.items() if count}
-    assert kinds == {
-        "crash", "partition", "pause", "disk failure", "broker crash", "reference crash", "change", "move",
-        "members changed", "broken connection", "proxy crash", "table damage", "slowdown",
-    }  # fmt: skip
+    assert kinds == expected_kinds
     assert sum(report.direct for report in found) > sum(counts) / 20
