@@ -27,21 +27,38 @@ from tests.exercises.attempts import BLAMED, source_with
 from tests.exercises.mutants import MUTATED_PROGRAMS, mutants_of, survivors
 from tests.exercises.rare_bugs import RARE_BUGS, TIMERS
 from tests.support.exercises import correct_programs, edited, first_broken_rule, first_failure, solution_text
-from tests.support.repetitions import repetitions
+from tests.support.variants import split_seeds
 
 PROGRAMS = correct_programs()
+TIMERS_IN_CI = {
+    "replicated-chat": "fast timers",
+    "one-entry-raft": "slow timers",
+    "majority-election": "slow timers",
+    "pre-vote-election": "fast timers",
+}
+"""Each rare bug is in two of these designs, so CI has it with both kinds of timers."""
+OTHER_TIMERS = pytest.mark.nightly("CI has the same bugs with these timers in the other design")
 
 
-@pytest.mark.parametrize("timers", TIMERS)
-@pytest.mark.parametrize("bug", RARE_BUGS, ids=lambda bug: f"{bug.name}, in {bug.program}")
+def with_timers(case, program, timers, name):
+    return pytest.param(
+        case, timers, id=f"{name}-{timers}", marks=() if TIMERS_IN_CI[program] == timers else OTHER_TIMERS
+    )
+
+
+@pytest.mark.parametrize(
+    ("bug", "timers"),
+    [with_timers(bug, bug.program, timers, f"{bug.name}, in {bug.program}") for bug in RARE_BUGS for timers in TIMERS],
+)
 def test_rare_bug_is_caught_with_the_default_seeds(bug, timers):
     source = edited(edited(PROGRAMS[bug.program], TIMERS[timers]), bug.edits)
     seeds = sorted(DEFAULT_SEEDS, key=lambda seed: seed not in bug.lucky_seeds)
     assert first_broken_rule(source, seeds) == bug.rule
 
 
-@pytest.mark.parametrize("timers", TIMERS)
-@pytest.mark.parametrize("program", sorted({bug.program for bug in RARE_BUGS}))
+@pytest.mark.parametrize(
+    ("program", "timers"), [with_timers(name, name, timers, name) for name in TIMERS_IN_CI for timers in TIMERS]
+)
 def test_program_without_the_rare_bug_passes_the_same_seeds(program, timers):
     seeds = {seed for bug in RARE_BUGS if bug.program == program for seed in bug.lucky_seeds}
     assert first_broken_rule(edited(PROGRAMS[program], TIMERS[timers]), sorted(seeds)) is None
@@ -164,12 +181,13 @@ def test_failure_found_by_targeted_faults_is_minimized_and_reproducible_by_seed(
     assert search.inspect(pickle.loads(pickle.dumps(failed_run.schedule))).failure[:2] == failed_run.failure[:2]
 
 
+@pytest.mark.parametrize("seeds", split_seeds(4, 10))
 @pytest.mark.parametrize("name", EXERCISES)
-def test_targeted_run_uses_only_the_documented_faults_for_its_level(name):
+def test_targeted_run_uses_only_the_documented_faults_for_its_level(name, seeds):
     exercise = EXERCISES[name]
     solution = Solution(Path("solution.py"), PROGRAMS[name])
     for number, level in enumerate(exercise.levels[1:], 2):
-        for seed in range(repetitions(10)):
+        for seed in seeds:
             _blind, aimed, *others = exercise.draw_schedules(number, seed)
             for schedule in (aimed, *(other for other in others if other.is_brief)):
                 steps = simulate(solution, exercise.judge(schedule)).steps
@@ -261,10 +279,17 @@ def test_message_flood_report_does_not_point_to_a_shared_broadcast_helper():
     assert (failure.rule, failure.line) == ("flood", None)
 
 
-@pytest.mark.nightly("needs a long run; CI has floods that grow quickly")
-def test_slowly_growing_traffic_is_reported_as_a_flood_at_the_responsible_send_call():
+@pytest.mark.parametrize(
+    ("heartbeat_seconds", "busy_actions"),
+    [(0.3, 150), pytest.param(0.05, BUSY_ACTIONS, marks=pytest.mark.nightly("the real threshold needs a long run"))],
+)
+def test_slowly_growing_traffic_is_reported_as_a_flood_at_the_responsible_send_call(
+    heartbeat_seconds, busy_actions, monkeypatch
+):
+    monkeypatch.setattr("coreto.exercises.engine.flood.BUSY_ACTIONS", busy_actions)
     echo = "self.send(sender, message)"
-    edits = {"            self.follow(sender)": f"            self.follow(sender)\n        {echo}", "= 0.3": "= 0.05"}
+    edits = {"            self.follow(sender)": f"            self.follow(sender)\n        {echo}"}
+    edits["= 0.3"] = f"= {heartbeat_seconds}"
     source = solution_text("bully-election", edits | {'if message["type"] == "ELECTION":': "if False:"})
     source = edited(source, {"peer > self.id": "False", "ANSWER_SECONDS)": "ANSWER_SECONDS * (6 - self.id))"})
     failure = first_failure(source, range(2, 3), [1])[1].failure

@@ -122,18 +122,22 @@ def notebook(*cells):
     return json.dumps({"cells": [{"cell_type": "markdown", "source": "Olá!"}, *code_cells], "nbformat": 4})
 
 
-def rows_of(files, *arguments):
-    """Write these files, where None is a folder. Return the exit status, the rows and the skipped files."""
-    for name, content in files.items():
-        (Path(name) if content is None else Path(name).parent).mkdir(parents=True, exist_ok=True)
-        if content is not None:
-            Path(name).write_bytes(content if isinstance(content, bytes) else content.encode())
-    finished = run("simulate", *arguments, "--seeds", "0", "--json", "--lang", "en")
-    data = json.loads(finished.stdout)
-    return finished.returncode, data["files"], [Path(name).as_posix() for name in data["skipped"]]
+@pytest.fixture
+def rows_of(run_cli):
+    def rows_of(files, *arguments):
+        """Write these files, where None is a folder. Return the exit status, the rows and the skipped files."""
+        for name, content in files.items():
+            (Path(name) if content is None else Path(name).parent).mkdir(parents=True, exist_ok=True)
+            if content is not None:
+                Path(name).write_bytes(content if isinstance(content, bytes) else content.encode())
+        finished = run_cli("simulate", *arguments, "--seeds", "0", "--json")
+        data = json.loads(finished.stdout)
+        return finished.returncode, data["files"], [Path(name).as_posix() for name in data["skipped"]]
+
+    return rows_of
 
 
-def test_every_submission_gets_a_row_with_its_result(tmp_path, monkeypatch):
+def test_every_submission_gets_a_row_with_its_result(rows_of, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     manual = {f"manual/exercises/{name}.py": solution_text(name) for name in ("lamport", "berkeley")}
     files = {
@@ -168,14 +172,14 @@ def test_every_submission_gets_a_row_with_its_result(tmp_path, monkeypatch):
     assert [row[-3] for row in table] == ["hand_in", *(row["hand_in"] for row in rows)]
 
 
-def test_helper_module_is_not_graded_as_a_separate_submission(tmp_path, monkeypatch):
+def test_helper_module_is_not_graded_as_a_separate_submission(rows_of, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     files = {"ana.py": f"import util\n{RIGHT}", "util.py": "LIMIT = 1", "nina.py": "print(1)"}
     _status, rows, _skipped = rows_of(files, ".")
     assert [(row["hand_in"], row["rule"]) for row in rows] == [("ana", None), ("nina", "no-node")]
 
 
-def test_copy_of_a_grade_table_in_the_class_folder_is_no_submission(tmp_path, monkeypatch):
+def test_copy_of_a_grade_table_in_the_class_folder_is_no_submission(rows_of, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     files = {"ana/lamport.py": RIGHT, "bia/lamport.py": RIGHT, "grades.1.csv": "file,result\n"}
     _status, rows, _skipped = rows_of(files, ".", "--csv", "grades.csv")
@@ -186,7 +190,9 @@ def test_copy_of_a_grade_table_in_the_class_folder_is_no_submission(tmp_path, mo
     ("has_test", "flags", "graded"),
     [(False, ["--exercise", "lamport"], True), (True, ["--exercise", "lamport"], False), (False, [], False)],
 )
-def test_node_in_a_tests_folder_is_graded_only_if_it_is_no_stub(has_test, flags, graded, tmp_path, monkeypatch):
+def test_node_in_a_tests_folder_is_graded_only_if_it_is_no_stub(
+    has_test, flags, graded, rows_of, tmp_path, monkeypatch
+):
     monkeypatch.chdir(tmp_path)
     files = {"ana/lamport.py": RIGHT, "bia/tests/mine.py": "from coreto import Node\nclass Mine(Node): pass\n"}
     if has_test:
@@ -195,14 +201,14 @@ def test_node_in_a_tests_folder_is_graded_only_if_it_is_no_stub(has_test, flags,
     assert any(row["file"].endswith("mine.py") and row["rule"] != "no-node" for row in rows) == graded
 
 
-def test_class_folder_that_is_called_testes_keeps_every_row(tmp_path, monkeypatch):
+def test_class_folder_that_is_called_testes_keeps_every_row(rows_of, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     files = {"testes/ana.py": RIGHT, "testes/bia.py": "from coreto import Node\nclass Mine(Node): pass\n"}
     _status, rows, _skipped = rows_of(files, "testes")
     assert [row["hand_in"] for row in rows] == ["ana", "bia"]
 
 
-def test_submission_imports_its_own_files_and_the_library_but_not_classmates_files(tmp_path, monkeypatch):
+def test_submission_imports_its_own_files_and_the_library_but_not_classmates_files(rows_of, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     test = f"import pytest\n{STUDENT['second.py']}def test_it(): pass\n"
     undeclared = edited(STUDENT["first.py"], {'exercise = "first"': "pass"})
@@ -264,9 +270,11 @@ def test_grading_a_class_prints_a_table_without_marking_exercises_as_solved(tmp_
         (["--csv", "class.csv"], "coreto simulate FOLDER"),
     ],
 )
-def test_invalid_class_grading_arguments_give_a_usage_error_with_advice(arguments, advice, tmp_path, monkeypatch):
+def test_invalid_class_grading_arguments_give_a_usage_error_with_advice(
+    arguments, advice, run_cli, tmp_path, monkeypatch
+):
     monkeypatch.chdir(tmp_path)
-    finished = run("simulate", *arguments, "--lang", "en")
+    finished = run_cli("simulate", *arguments)
     assert finished.returncode == 2
     assert advice in finished.stderr
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from coreto.exercises.workers.limits import Limits
 from tests.support.browser import serious_accessibility_problems
 from tests.support.exercises import solution_text, starter_path
 from tests.support.program import run
@@ -27,8 +28,10 @@ def coreto(*arguments, commands="", language="en"):
     return run(*arguments, "--lang", language, "--data", "data", commands=commands)
 
 
-def solved_exercises():
-    return json.loads(coreto("learn", "--json").stdout)["solved_exercises"]
+@pytest.fixture
+def here(run_cli):
+    """Like `coreto`, but without a new interpreter. It can type nothing, and misses what a solution prints."""
+    return lambda *arguments: run_cli(*arguments, "--data", "data")
 
 
 def test_learn_writes_the_starter_in_the_users_language_and_never_overwrites_it():
@@ -40,16 +43,16 @@ def test_learn_writes_the_starter_in_the_users_language_and_never_overwrites_it(
     assert file.read_text() == "my work"
 
 
-def test_exercise_is_marked_solved_only_after_all_levels_and_seeds_pass():
+def test_exercise_is_marked_solved_only_after_all_levels_and_seeds_pass(here):
     Path("mine.py").write_text(solution_text("lamport"))
-    assert coreto("simulate", "mine.py", "--seeds", "0-9").returncode == 0
-    assert coreto("simulate", "mine.py", "--level", "1").returncode == 0
-    assert solved_exercises() == []
-    finished = coreto("simulate", "mine.py")
+    assert here("simulate", "mine.py", "--seeds", "0-9").returncode == 0
+    assert here("simulate", "mine.py", "--level", "1").returncode == 0
+    assert json.loads(here("learn", "--json").stdout)["solved_exercises"] == []
+    finished = here("simulate", "mine.py")
     assert finished.returncode == 0
     assert "1040 runs" in finished.stdout
     assert "not a proof" in finished.stdout
-    assert "Write a Lamport clock (solved)" in coreto("learn").stdout
+    assert "Write a Lamport clock (solved)" in here("learn").stdout
 
 
 def test_printed_command_reproduces_the_failure_with_prints_and_breakpoints():
@@ -77,15 +80,15 @@ def test_sample_output_in_the_manual_matches_the_starter_codes_real_output(langu
     assert "omit" not in output
 
 
-def test_long_failure_report_repeats_its_summary_and_mentions_omitted_steps():
+def test_long_failure_report_repeats_its_summary_and_mentions_omitted_steps(here):
     edits = {"self.store(clock=clock)": "self.store(clock=clock); self.set_timer('idle', 0.01); assert clock < 9"}
     Path("mine.py").write_text(solution_text("lamport", edits))
-    above, _legend, below = coreto("simulate", "mine.py").stdout.partition("and omits ")
+    above, _legend, below = here("simulate", "mine.py").stdout.partition("and omits ")
     assert "Your code raised AssertionError" in above
     assert "Your code raised AssertionError" in below
 
 
-def test_report_of_a_stalled_simulation_shows_the_last_steps_and_pending_timers():
+def test_report_of_a_stalled_simulation_shows_the_last_steps_and_pending_timers(here):
     Path("mine.py").write_text("""
 from coreto import Node
 class Stuck(Node):
@@ -95,7 +98,7 @@ class Stuck(Node):
             self.send(2, {"type": "election"})
             self.set_timer("answer", 200)
 """)
-    output = coreto("simulate", "mine.py", "--page", "failure.html").stdout
+    output = here("simulate", "mine.py", "--page", "failure.html").stdout
     marked_lines = [line for line in output.splitlines() if line.startswith("!")]
     assert any('node 2 receives {"type": "election"}' in line for line in marked_lines)
     assert 'node 1 waits for its timer "answer", which was set to 200 s' in output
@@ -104,23 +107,27 @@ class Stuck(Node):
     assert Path("failure.html").exists()
 
 
-def test_lesson_plan_begins_with_its_exercise():
-    assert coreto("learn", "bully").stdout.splitlines()[0].endswith("coreto learn bully-election")
+def test_lesson_plan_begins_with_its_exercise(here):
+    assert here("learn", "bully").stdout.splitlines()[0].endswith("coreto learn bully-election")
 
 
-@pytest.mark.nightly("waits for the real limit; test_limits.py has the same loop")
-def test_endless_loop_inside_a_builtin_is_reported_with_its_line():
+@pytest.mark.parametrize(
+    ("limits", "seconds"),
+    [(Limits(handler_seconds=0.3), "0.3"), pytest.param(Limits(), "3", marks=pytest.mark.nightly("the real limit"))],
+)
+def test_endless_loop_inside_a_builtin_is_reported_with_its_line(limits, seconds, here, monkeypatch):
+    monkeypatch.setattr("coreto.cli.teaching.exercises.DEFAULT_LIMITS", limits)
     Path("mine.py").write_text("import itertools\nsum(itertools.count())\n")
-    finished = coreto("simulate", "mine.py")
+    finished = here("simulate", "mine.py")
     assert finished.returncode == 1
-    assert "mine.py:2: sum(itertools.count())\nYour code ran here for more than 3 s" in finished.stdout
+    assert f"mine.py:2: sum(itertools.count())\nYour code ran here for more than {seconds} s" in finished.stdout
 
 
-def test_passing_the_chat_exercise_suggests_the_election_exercise():
+def test_passing_the_chat_exercise_suggests_the_election_exercise(here):
     Path("mine.py").write_text(solution_text("replicated-chat"))
     assert (
         "majority-election exercise tests elections"
-        in coreto("simulate", "mine.py", "--level", "1", "--seeds", "0").stdout
+        in here("simulate", "mine.py", "--level", "1", "--seeds", "0").stdout
     )
 
 
@@ -151,10 +158,10 @@ def test_failure_seen_only_under_the_debugger_is_reported():
     assert "Your code raised TypeError" in finished.stdout
 
 
-def test_file_from_an_old_windows_editor_is_read_and_its_line_is_quoted():
+def test_file_from_an_old_windows_editor_is_read_and_its_line_is_quoted(here):
     source = solution_text("lamport", {"self.clock = clock": "self.clock = relógio"})
     Path("relógio.py").write_bytes(source.replace("    ", "\t").replace("\n", "\r\n").encode("cp1252"))
-    finished = coreto("simulate", "relógio.py")
+    finished = here("simulate", "relógio.py")
     line = source.partition("relógio")[0].count("\n") + 1
     assert finished.returncode == 1
     assert f"relógio.py:{line}: self.clock = relógio\nYour code raised NameError" in finished.stdout
@@ -171,18 +178,18 @@ def test_file_from_an_old_windows_editor_is_read_and_its_line_is_quoted():
         (["learn", "mine.py"], "coreto simulate mine.py"),
     ],
 )
-def test_invalid_exercise_command_gives_a_usage_error_with_advice(arguments, advice):
+def test_invalid_exercise_command_gives_a_usage_error_with_advice(arguments, advice, here):
     Path("mine.py").write_text(solution_text("lamport"))
-    finished = coreto(*arguments)
+    finished = here(*arguments)
     assert finished.returncode == 2
     assert advice in finished.stderr
 
 
-def test_html_failure_report_shows_each_steps_variables_with_markup_escaped(browser):
+def test_html_failure_report_shows_each_steps_variables_with_markup_escaped(browser, here):
     markup = "</script><img src=x>"
     edits = UNSTORED_CLOCK | {'self.load("clock", 0)': f"0; self.note = {markup!r}"}
     Path("mine.py").write_text(solution_text("lamport", edits))
-    failure = json.loads(coreto("simulate", "mine.py", "--json", "--page", "failure.html").stdout)["failure"]
+    failure = json.loads(here("simulate", "mine.py", "--json", "--page", "failure.html").stdout)["failure"]
     with tab(browser, Path("failure.html").resolve().as_uri()) as page:
         assert page.inner_text("h1") == failure["sentence"]
         for step in failure["steps"]:

@@ -13,6 +13,7 @@ import msgpack
 import pytest
 
 from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.engine.flood import BUSY_ACTIONS
 from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.explaining.causes import loop_of, relevant_steps
 from coreto.exercises.explaining.counterexample import ACTIONS_MAX, describe_steps, notes
@@ -97,6 +98,23 @@ class Talker(Node):
             self.send(self.peers[0], {})
         self.set_timer("talk", 0.1)
 """
+PING_PONG = """
+from coreto import Node
+class Repeater(Node):
+    exercise = "bully-election"
+    def on_start(self):
+        self.report(coordinator=max(self.id, *self.peers))
+        if self.id == 1:
+            self.set_timer("heartbeat", 1)
+    def on_timer(self, name):
+        self.send(2, {"type": "append"})
+        self.set_timer("heartbeat", 1)
+    def on_message(self, sender, message):
+        if message["type"] == "append":
+            self.send(sender, {"type": "mismatch"})
+        else:
+            self.send(sender, {"type": "append"})
+"""
 FORGOTTEN_PROMISE = edited(correct_programs()["paxos-chat"], {"self.store(promised=ballot)\n": "pass\n"})
 ENDLESS_MISMATCH = {"self.next_index[follower] = start - 1": "self.next_index[follower] = start"}
 NO_VOTES = {"self.voters.add(sender)": "self.voters.add(self.id)"}
@@ -116,8 +134,8 @@ CASES = {
 for number in range(repetitions(12)):
     drawn = Random(number).choice(MISTAKES)
     CASES[f"{number}, {drawn.name}"] = (solution_text(drawn.exercise, drawn.edits), drawn.level, 7 * number)
-FURTHER_CASES = ["endless mismatch", *list(CASES)[-repetitions(6) :]]
-FURTHER = nightly_unless_repeated("further failures; CI has nine written ones and six drawn ones")
+FURTHER_CASES = ["endless mismatch", *list(CASES)[-repetitions(9) :]]
+FURTHER = nightly_unless_repeated("further failures; CI has nine written ones and three drawn ones")
 every_case = pytest.mark.parametrize("case", marked(CASES, FURTHER, only=FURTHER_CASES))
 SHORT_CASES = ["odd timers", "forgotten ping", "many timers", "late store", "duplicated correction"]
 FAULTS = (StepKind.CRASH, StepKind.RESTART, StepKind.NETWORK)
@@ -451,9 +469,18 @@ def test_counterexample_labels_duplicate_messages_and_shows_stored_values():
     assert any(step.sentence.endswith("stored data (epoch = 1)") for step in told)
 
 
-@pytest.mark.nightly("a further flood; CI has floods in test_adversary.py and test_bad_code.py")
-def test_flood_counterexample_marks_both_looping_messages_and_blames_no_single_line():
-    truth = truth_of("endless mismatch")
+@pytest.mark.parametrize(
+    ("source", "level", "busy_actions"),
+    [
+        pytest.param(PING_PONG, 1, 20, id="ping-pong"),
+        pytest.param(*CASES["endless mismatch"][:2], BUSY_ACTIONS, id="endless mismatch", marks=FURTHER),
+    ],
+)
+def test_flood_counterexample_marks_both_looping_messages_and_blames_no_single_line(
+    source, level, busy_actions, monkeypatch
+):
+    monkeypatch.setattr("coreto.exercises.engine.flood.BUSY_ACTIONS", busy_actions)
+    truth = Truth(first_failure(source, levels=[level])[1])
     assert (truth.run.failure.rule, truth.run.failure.line) == ("flood", None)
     marked = [step.sentence for step in truth.told if step.is_evidence]
     assert {re.search(r'"type": "(\w+)"', sentence)[1] for sentence in marked} == {"append", "mismatch"}

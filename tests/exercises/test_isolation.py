@@ -9,7 +9,7 @@ import pytest
 from coreto import assert_passes
 from coreto.exercises.trace import FailureError
 from coreto.exercises.workers.worker_pool import WorkerPool
-from tests.support.exercises import correct_programs, first_failure, solution_text
+from tests.support.exercises import first_failure, solution_text
 
 PLACES = {
     "an attribute of Node": ("Node.board = {}", "Node.board"),
@@ -80,10 +80,3 @@ def test_what_python_caches_in_an_annotated_class_is_not_shared_memory(use):
         "self.clock = clock": f"self.clock = clock; {use}",
     }
     assert first_failure(solution_text("lamport", edits), range(2)) is None
-
-
-@pytest.mark.nightly("the other tests of correct programs replay only seeds 0 and 1")
-@pytest.mark.parametrize("name", correct_programs())
-def test_correct_solutions_pass_the_node_isolation_check(name):
-    for first in range(2, 12, 2):
-        assert first_failure(correct_programs()[name], range(first, first + 2)) is None

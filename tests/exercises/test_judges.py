@@ -6,11 +6,12 @@ from pathlib import Path
 import pytest
 
 from coreto.exercises.catalogue import EXERCISES
-from coreto.exercises.search import Search
+from coreto.exercises.search import REPEATED_SEEDS, Search
 from coreto.exercises.student_code.solution import Solution
 from tests.exercises.mistakes import MISTAKES
 from tests.support.exercises import correct_programs, first_failure, solution_text, starter_path
-from tests.support.variants import marked, nightly_unless_repeated, split_seeds
+from tests.support.repetitions import repetitions
+from tests.support.variants import marked, nightly_unless_repeated
 
 CORRECT_PROGRAMS = correct_programs()
 FOUND_LATE = (
@@ -21,12 +22,26 @@ FOUND_LATE = (
 )
 LONG_SEARCH = pytest.mark.nightly("a long search; CI has other mistakes in the same exercise")
 SECOND_DESIGN = nightly_unless_repeated("a second design; CI judges the solution of the same exercise")
+FURTHER_SEEDS = nightly_unless_repeated("further seeds; CI runs the first 4")
+FURTHER_RANGES = [*(range(first, first + 2) for first in range(0, 12, 2)), range(12, repetitions(20))]
+"""Most are short, because only the first two seeds of a search get the check that the nodes share no memory."""
 name_of = attrgetter("name")
 
 
-@pytest.mark.parametrize("seeds", split_seeds(4, 20))
+@pytest.mark.parametrize(
+    ("seeds", "repeated_seeds"),
+    [
+        pytest.param(range(4), 1, id="first seeds"),
+        *(
+            pytest.param(seeds, REPEATED_SEEDS, id=f"from {seeds.start}", marks=FURTHER_SEEDS)
+            for seeds in FURTHER_RANGES
+        ),
+    ],
+)
 @pytest.mark.parametrize("name", marked(CORRECT_PROGRAMS, SECOND_DESIGN, only=["replicated-chat, another design"]))
-def test_correct_program_passes_every_level(name, seeds):
+def test_correct_program_passes_every_level(name, seeds, repeated_seeds, monkeypatch):
+    """A repeated seed costs as much as five others."""
+    monkeypatch.setattr("coreto.exercises.search.REPEATED_SEEDS", repeated_seeds)
     assert first_failure(CORRECT_PROGRAMS[name], seeds) is None
 
 

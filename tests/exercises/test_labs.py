@@ -11,7 +11,7 @@ import pytest
 from coreto import assert_passes
 from coreto.cli import main
 from coreto.exercises.catalogue import DEFAULT_SEEDS, LAB_NAMES
-from coreto.exercises.search import Search
+from coreto.exercises.search import REPEATED_SEEDS, Search
 from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
 from coreto.exercises.tasks.labs import lab_files
@@ -43,9 +43,14 @@ def first_sentence(source, level, seeds):
     return None
 
 
-@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(1000), marks=MORE_SEEDS)], ids=len)
+@pytest.mark.parametrize(
+    ("seeds", "repeated_seeds"),
+    [pytest.param(range(3), 1, id="few"), pytest.param(DEFAULT_SEEDS, REPEATED_SEEDS, id="all", marks=MORE_SEEDS)],
+)
 @pytest.mark.parametrize("solution", SOLUTIONS)
-def test_correct_solution_passes_every_level(solution, seeds):
+def test_correct_solution_passes_every_level(solution, seeds, repeated_seeds, monkeypatch):
+    """A repeated seed costs as much as five others."""
+    monkeypatch.setattr("coreto.exercises.search.REPEATED_SEEDS", repeated_seeds)
     search = search_of(SOLUTIONS[solution])
     assert search.exercise.name == lab_of(solution)
     for level in search.exercise.level_numbers():
@@ -181,7 +186,7 @@ def test_class_table_judges_a_lab_and_ignores_a_copy_of_the_task(tmp_path, monke
 
 @pytest.mark.processes
 @pytest.mark.needs("node", "go", "javac")
-@pytest.mark.parametrize(("levels", "seed_count"), [([1], 1), pytest.param([1, 2, 3], 200, marks=MORE_SEEDS)])
+@pytest.mark.parametrize(("levels", "seed_count"), [([1], 1), pytest.param([1, 2, 3], 40, marks=MORE_SEEDS)])
 @pytest.mark.parametrize("file", ["counter.cjs", "counter.go", "Counter.java"])
 def test_solution_in_another_language_uses_the_supplied_store(file, levels, seed_count):
     with WorkerPool(Path(file), (PROGRAMS / file).read_text("utf-8")) as pool:

@@ -11,7 +11,7 @@ from coreto.exercises.trace import FailureError, Send, StepKind
 from coreto.texts import LANGUAGES
 from tests.exercises.example_tasks import EXAMPLES, SOLUTIONS, TASKS, task_with
 from tests.support.exercises import ROOT, diagram_of, edited, task_search
-from tests.support.repetitions import repetitions
+from tests.support.variants import split_seeds
 
 ALL_FAULTS = ["losses", "delays", "duplicates", "long-partitions", "restarts", "permanent-crashes", "lossy-crashes"]
 ECHO = """from coreto import Node
@@ -51,15 +51,16 @@ def runs_of(search, seeds):
             yield schedule, run
 
 
+@pytest.mark.parametrize("seeds", split_seeds(2, 4))
 @pytest.mark.parametrize("language", LANGUAGES)
 @pytest.mark.parametrize("name", EXAMPLES)
-def test_example_exercise_is_linked_from_the_manual_and_accepts_a_correct_solution(name, language):
+def test_example_exercise_is_linked_from_the_manual_and_accepts_a_correct_solution(name, language, seeds):
     folder = ROOT / "docs" / language / "exercises"
     task = (folder / f"{name}.py").read_text("utf-8")
     assert f"]({name}.py)" in (folder / "larger-exercises.md").read_text("utf-8")
     search = task_search(SOLUTIONS[name], task)
     for level in range(1, len(search.exercise.levels) + 1):
-        assert [search.test_seed(level, seed) for seed in range(repetitions(4))] == [None] * repetitions(4)
+        assert [search.test_seed(level, seed) for seed in seeds] == [None] * len(seeds)
 
 
 @pytest.mark.parametrize(

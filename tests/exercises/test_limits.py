@@ -100,11 +100,19 @@ def test_work_limit_is_hit_at_the_same_seed_regardless_of_handler_speed():
     assert 0 < last_seed(0) == last_seed(50_000)
 
 
-@pytest.mark.nightly("searches three times; CI repeats a failure of the workers in test_commands.py")
-def test_failure_is_the_same_in_this_process_and_with_any_number_of_workers():
-    source = solution_text(
-        "majority-election", {"def on_start(self):": "def on_start(self):\n        self.store(epoch=0)"}
-    )
+@pytest.mark.parametrize(
+    ("exercise", "edits"),
+    [
+        ("lamport", {"self.store(clock=clock)": "pass"}),
+        pytest.param(
+            "majority-election",
+            {"def on_start(self):": "def on_start(self):\n        self.store(epoch=0)"},
+            marks=pytest.mark.nightly("a longer search"),
+        ),
+    ],
+)
+def test_failure_is_the_same_in_this_process_and_with_any_number_of_workers(exercise, edits):
+    source = solution_text(exercise, edits)
     level, expected = first_failure(source, levels=[3])
     for jobs in (1, 3):
         with WorkerPool(Path("solution.py"), source, jobs) as pool:

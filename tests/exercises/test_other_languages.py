@@ -36,9 +36,14 @@ def first_failure(path, source, seeds=range(200), **options):
     return None
 
 
-@pytest.mark.parametrize("seed_count", [2, pytest.param(200, marks=[FURTHER, pytest.mark.timeout(1200)])])
-@pytest.mark.parametrize("language", LANGUAGES)
-@pytest.mark.parametrize("name", FILES)
+@pytest.mark.parametrize(
+    ("name", "language", "seed_count"),
+    [
+        ("bully", "js", 2),  # other tests here have it in Go and in Java
+        *(("chat", language, 1) for language in LANGUAGES),
+        *(pytest.param(name, language, 40, marks=FURTHER) for name in FILES for language in LANGUAGES),
+    ],
+)
 def test_right_solution_passes_every_level(name, language, seed_count):
     explanation = first_failure(*program(name, language), range(seed_count))
     assert explanation is None, explanation.text()
@@ -158,13 +163,23 @@ def test_global_that_only_outlives_a_crash_is_found():
     assert first_failure(*program("chat", "js", edits), range(2)).failure.rule == "shared-state"
 
 
-def test_go_program_whose_messages_depend_on_a_maps_order_passes():
-    edits = {
-        'Type string `json:"type"`': "Type string",
-        'b.Send(peer, Message{"COORDINATOR"})': 'b.Send(peer, Values{"Type": "COORDINATOR", "any": anyOf(peers)})',
-        "func main": "func anyOf(set map[int]bool) int {\nfor k := range set {\nreturn k\n}\nreturn 0\n}\nfunc main",
-    }
-    explanation = first_failure(*program("bully", "go", edits), range(2))
+MAP_ORDER = {
+    'Type string `json:"type"`': "Type string",
+    'b.Send(peer, Message{"COORDINATOR"})': 'b.Send(peer, Values{"Type": "COORDINATOR", "any": anyOf(peers)})',
+    "func main": "func anyOf(set map[int]bool) int {\nfor k := range set {\nreturn k\n}\nreturn 0\n}\nfunc main",
+}
+
+
+@pytest.mark.parametrize(
+    ("language", "first_line", "edits"),
+    [
+        pytest.param("go", "", MAP_ORDER, id="messages depend on a map's order"),
+        pytest.param("java", "package trabalho;", {}, id="package without its folder", marks=FURTHER),
+    ],
+)
+def test_program_with_a_harmless_habit_passes(language, first_line, edits):
+    path, source = program("bully", language, edits)
+    explanation = first_failure(path, first_line + source, range(2))
     assert explanation is None, explanation.text()
 
 
@@ -309,14 +324,6 @@ for event in map(json.loads, sys.stdin):
     assert "report(coordinator=1)" in output
     assert "line 0" not in output
     assert "--run" in output
-
-
-@pytest.mark.nightly("builds Java twice")
-def test_java_package_is_ignored_and_a_missing_symbol_is_named():
-    path, source = program("bully", "java")
-    assert first_failure(path, f"package trabalho;{source}", seeds=range(1)) is None
-    _path, source = program("bully", "java", {'send(sender, Values.of("type", "OK"));': "votso = 1;"})
-    assert first_failure(path, source).failure.sentence.endswith("cannot find symbol: variable votso")
 
 
 @pytest.mark.usefixtures("_folder")

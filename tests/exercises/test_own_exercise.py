@@ -25,7 +25,6 @@ from coreto.exercises.workers.limits import Limits
 from coreto.exercises.workers.worker_pool import WorkerPool
 from coreto.texts import LANGUAGES
 from tests.support.exercises import ROOT, edited
-from tests.support.program import run
 
 TASK = (ROOT / "docs/en/exercises/two_phase_commit.py").read_text("utf-8")
 RIGHT = (ROOT / "tests/exercises/two_phase_commit_node.py").read_text("utf-8")
@@ -48,10 +47,10 @@ def in_check_report(code):
 
 
 @pytest.fixture
-def coreto(tmp_path, monkeypatch):
+def coreto(run_cli, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("my task.py").write_text(TASK, "utf-16", newline="\r\n")
-    return lambda *arguments: run(*arguments, "--lang", "en", "--data", "data")
+    return lambda *arguments: run_cli(*arguments, "--data", "data")
 
 
 @pytest.mark.parametrize("language", LANGUAGES)

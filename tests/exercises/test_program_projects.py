@@ -1,6 +1,5 @@
 """A solution in JavaScript, Go or Java is a project: it passes in every layout, and a wrong one fails at its line."""
 
-import random
 import shutil
 from pathlib import Path
 
@@ -19,12 +18,18 @@ from tests.exercises.program_layouts import COMMONJS, LAYOUTS, RULE_LINE, delive
 from tests.exercises.quick_runs import ECHO_TASK, simulate
 from tests.exercises.twins import program
 from tests.exercises.two_part_lab import write_files
+from tests.support.variants import marked
 
 pytestmark = [pytest.mark.processes, pytest.mark.needs("node", "go", "javac")]
 
 FURTHER = pytest.mark.nightly("the same in a further layout or language")
-CLASSES = [(name, delivery) for name, layout in LAYOUTS.items() for delivery in deliveries_of(layout)]
-CLASS_IN_CI = random.Random(181).choice([each for each in CLASSES if LAYOUTS[each[0]].language == "js"])
+CLASSES = [
+    (name, delivery)
+    for number, (name, layout) in enumerate(LAYOUTS.items())
+    for delivery in deliveries_of(layout)[-number % 3 :: 3]
+]
+"""Every layout in a third of its deliveries. All pairs are checked without a build, by the files that each row gets."""
+CLASS_IN_CI = ("TypeScript", "Moodle zips")
 
 
 @pytest.fixture(autouse=True)
@@ -56,7 +61,8 @@ def test_right_project_passes_alone_and_as_a_folder(name, capsys):
 
 
 @pytest.mark.parametrize(
-    ("name", "delivery"), [pytest.param(*each, marks=() if each == CLASS_IN_CI else FURTHER) for each in CLASSES]
+    ("name", "delivery"),
+    [CLASS_IN_CI, *(pytest.param(*each, marks=FURTHER) for each in CLASSES if each != CLASS_IN_CI)],
 )
 def test_class_of_projects_is_graded(name, delivery, capsys):
     hand_in(LAYOUTS[name], delivery)
@@ -151,19 +157,39 @@ def test_program_that_does_not_compile_fails_its_exercises_levels(argument, caps
     assert 'name="1 a perfect network"' in Path("results.xml").read_text("utf-8")
 
 
-def test_go_solution_may_be_in_a_folder_of_any_name(capsys):
-    source = program("bully", "go")[1].replace("func main() {", "func main() { helper()")
-    helper = "package main\n\nfunc helper() { missing() }\n"
-    write_files({"Ana Jr./Exercício 1/mine.go": source, "Ana Jr./Exercício 1/helper.go": helper})
-    failure = simulate(capsys, "Ana Jr./Exercício 1/mine.go")[1]["failure"]
-    assert (Path(failure["file"]), failure["line"]) == (Path("Ana Jr./Exercício 1/helper.go"), 3), failure
+COMPILE_ERRORS = {  # the files, of which the first is tested; and the error's file and words
+    "Go in a folder of any name": (
+        {
+            "Ana Jr./Exercício 1/mine.go": program("bully", "go", {"func main() {": "func main() { helper()"})[1],
+            "Ana Jr./Exercício 1/helper.go": "package main\n\nfunc helper() { missing() } // blamed\n",
+        },
+        "Ana Jr./Exercício 1/helper.go",
+        "undefined: missing",
+    ),
+    "Java beside an unrelated Node": (
+        {
+            "Bully.java": program("bully", "java", {'role = "waiting";': "role = 3; // blamed"})[1],
+            "Lists.java": "class Node { Node next; }",
+        },
+        "Bully.java",
+        "int cannot be converted to String",
+    ),
+    "Java without a symbol": (
+        {"Bully.java": program("bully", "java", {'role = "waiting";': "votso = 1; // blamed"})[1]},
+        "Bully.java",
+        "cannot find symbol: variable votso",
+    ),
+}
 
 
-@FURTHER
-def test_unrelated_class_named_node_hides_no_compile_error(capsys):
-    source = program("bully", "java", {'role = "waiting";': "role = 3;"})[1]
-    write_files({"Bully.java": source, "Lists.java": "class Node { Node next; }"})
-    assert "int cannot be converted to String" in simulate(capsys, "Bully.java")[1]["failure"]["sentence"]
+@pytest.mark.parametrize("case", marked(COMPILE_ERRORS, FURTHER, but=["Go in a folder of any name"]))
+def test_compile_error_is_quoted_with_its_file_and_line(case, capsys):
+    files, file, words = COMPILE_ERRORS[case]
+    write_files(files)
+    failure = simulate(capsys, next(iter(files)))[1]["failure"]
+    line = files[file].partition("// blamed")[0].count("\n") + 1
+    assert (Path(failure["file"]), failure["line"]) == (Path(file), line), failure
+    assert failure["sentence"].endswith(words)
 
 
 @pytest.mark.parametrize(

@@ -137,14 +137,6 @@ def test_long_message_with_escapes_and_extreme_numbers_arrives_unchanged(languag
     assert main(["simulate", *words, "--seeds", "0-1"]) == 0, capsys.readouterr().out
 
 
-@FURTHER
-def test_java_list_of_another_type_fails_at_the_call(capsys):
-    words = echo("java", request='List<Integer> items = Values.of("items", List.of("a")).getList("items");')
-    failure = simulate(capsys, *words)[1]["failure"]
-    assert failure["line"] == REQUEST_LINE
-    assert 'expected Integer, but got the String "a"' in failure["sentence"]
-
-
 GO_KINDS = {
     "more": "type Ask struct{ Number int }\ntype Answer struct{ Numbers []int }",
     "request": 'e.Send(2, Ask{request.Int("number")})',
@@ -155,12 +147,6 @@ GO_KINDS = {
 
 def test_go_message_arrives_as_its_own_type(capsys):
     assert simulate(capsys, *echo("go", kinds="Ask{}, &Answer{}", **GO_KINDS))[1]["failure"] is None
-
-
-@FURTHER
-def test_go_message_of_an_unlisted_type_fails_at_its_line(capsys):
-    failure = simulate(capsys, *echo("go", kinds="&Answer{}", **GO_KINDS))[1]["failure"]
-    assert (failure["line"], "main.Ask is not listed" in failure["sentence"]) == (REQUEST_LINE, True)
 
 
 SHOWN = {
@@ -256,6 +242,19 @@ def test_failure_that_depends_on_the_real_clock_names_it(language, capsys):
     assert f"Echo.{language}:9 reads the real clock" in sentence
 
 
-def test_value_beyond_the_line_limit_names_the_limit(capsys):
-    words = echo("js", request='this.send(2, { text: "x".repeat(17e6) });')
-    assert "limit of 16 MiB" in simulate(capsys, *words)[1]["failure"]["sentence"]
+BAD_VALUES = {
+    "js": ({"request": 'this.send(2, { text: "x".repeat(17e6) });'}, None, "limit of 16 MiB"),
+    "go": (GO_KINDS | {"kinds": "&Answer{}"}, REQUEST_LINE, "main.Ask is not listed"),
+    "java": (
+        {"request": 'List<Integer> items = Values.of("items", List.of("a")).getList("items");'},
+        REQUEST_LINE,
+        'expected Integer, but got the String "a"',
+    ),
+}
+
+
+@pytest.mark.parametrize("language", ["js", *(pytest.param(each, marks=FURTHER) for each in ("go", "java"))])
+def test_value_of_a_wrong_size_or_type_fails_with_the_reason(language, capsys):
+    parts, line, words = BAD_VALUES[language]
+    failure = simulate(capsys, *echo(language, **parts))[1]["failure"]
+    assert (failure["line"], words in failure["sentence"]) == (line, True), failure

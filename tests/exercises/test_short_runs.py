@@ -9,6 +9,7 @@ from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.planning.schedule import Crash, LinkFault, Partition
 from tests.support.exercises import ROOT, diagram_of, edited, task_search
 from tests.support.repetitions import repetitions
+from tests.support.variants import split_seeds
 
 PAXOS = (ROOT / "tests/exercises/paxos_node.py").read_text("utf-8")
 TASK = '''"""Agree on one value."""
@@ -57,8 +58,9 @@ def test_paxos_that_ignores_its_promise_is_caught_with_a_minimal_reproducible_ru
 
 
 @pytest.mark.parametrize("level", [1, 2])
-def test_correct_paxos_passes(level):
-    assert task_search(PAXOS, TASK).test_level(level, range(repetitions(40))) is None
+@pytest.mark.parametrize("seeds", split_seeds(12, 40))
+def test_correct_paxos_passes(level, seeds):
+    assert task_search(PAXOS, TASK).test_level(level, seeds) is None
 
 
 def test_short_fault_schedule_keeps_all_requests_and_stays_within_the_documented_limits():

@@ -170,25 +170,22 @@ def lost_and_repeated(servers):
     return lost, {text for history in histories for text in history if history.count(text) > 1}
 
 
+SLOW_START = pytest.mark.nightly("a further design, whose servers start seconds apart")
+
+
 @pytest.mark.parametrize(
-    "file",
-    [WORKED_SOLUTION, pytest.param(OTHER_DESIGNS / "replicated_chat.py", marks=pytest.mark.nightly("a second design"))],
-    ids=["raft", "paxos"],
+    ("name", "seed", "pauses"),
+    [
+        ("replicated-chat", 0, (0, 0)),
+        *(pytest.param(name, seed, (2, 4), marks=SLOW_START) for name in RIGHT_CHATS for seed in range(repetitions(1))),
+    ],
 )
-def test_killing_each_server_in_turn_loses_and_repeats_no_acknowledged_message(servers, file):
-    servers.start_all(file)
-    assert lost_and_repeated(servers) == (set(), set())
-    assert len(servers.history()) > 5 * WRITERS
-
-
-@pytest.mark.nightly("starts three servers, seconds apart, for each design")
-@pytest.mark.parametrize("seed", range(repetitions(1)))
-@pytest.mark.parametrize("name", RIGHT_CHATS)
-def test_correct_chat_works_on_every_server_after_a_slow_start_and_kills(servers, tmp_path, name, seed):
+def test_killing_each_server_in_turn_loses_and_repeats_no_acknowledged_message(servers, tmp_path, name, seed, pauses):
     random = Random(f"{name}/{seed}")
     (tmp_path / "node.py").write_text(RIGHT_CHATS[name], "utf-8")
-    servers.start_all(tmp_path / "node.py", random.sample(NUMBERS, len(NUMBERS)), random.uniform(2, 4))
+    servers.start_all(tmp_path / "node.py", random.sample(NUMBERS, len(NUMBERS)), random.uniform(*pauses))
     assert lost_and_repeated(servers) == (set(), set())
+    assert len(servers.history()) > 5 * WRITERS
     check_every_server_answers(servers)
 
 
@@ -210,7 +207,6 @@ def test_servers_keep_working_if_every_confirmation_is_lost(servers, tmp_path):
     check_every_server_answers(servers)
 
 
-@pytest.mark.nightly("starts the servers with two designs; CI restarts those of one")
 def test_restarted_example_servers_do_not_reconfirm_old_messages_and_flag_incompatible_data(servers):
     servers.start_all(WORKED_SOLUTION)
     servers.publish("old")
@@ -236,7 +232,7 @@ def test_example_server_reports_an_unreachable_broker_proxy_and_reference(tmp_pa
         assert re.findall(r"`coreto (\w+)", role.output()) == ["broker", "proxy", "reference"]
 
 
-@pytest.mark.nightly("a second cluster of small servers")
+@pytest.mark.nightly("the script always starts six processes, and waits for their election")
 def test_example_cluster_script_starts_restarts_and_stops_its_processes(tmp_path):
     base_port = free_base_port()
     command = [PYTHON, "-B", SOLUTIONS / "small_cluster.py", "--base-port", str(base_port)]
@@ -260,7 +256,7 @@ def test_example_cluster_script_starts_restarts_and_stops_its_processes(tmp_path
     assert not any(map(accepts, (base_port + offset for offset in (*range(6), 31, 32, 33))))
 
 
-@pytest.mark.nightly("CI kills the servers of the worked solution")
+@pytest.mark.nightly("the text is lost only once three real servers have been killed and restarted")
 def test_starter_loses_an_acknowledged_message_when_servers_are_killed_in_turn(servers):
     servers.start_all(starter_path("replicated-chat"))
     lost, _repeated = lost_and_repeated(servers)
@@ -295,7 +291,7 @@ def test_prompt_creates_a_channel_writes_and_reads_the_history(servers, layout):
         assert sentence in refused.stderr
 
 
-@pytest.mark.nightly("a whole check of three servers; CI chats with them and kills each")
+@pytest.mark.nightly("the check has no short form: its rules wait for real timeouts of three servers")
 @pytest.mark.namespaces
 @pytest.mark.timeout(600)
 def test_example_server_passes_every_server_check(tmp_path):
