@@ -9,21 +9,18 @@ import argparse
 import contextlib
 import importlib
 import inspect
-import io
 import json
 import re
 import shutil
 import tempfile
 from collections import defaultdict
 from pathlib import Path
-from subprocess import CompletedProcess
-from unittest.mock import patch
 
 import msgspec
 
 import coreto
-from coreto.cli import main
 from coreto.cli.parser import build
+from tests.compatibility.released_files import run_here
 from tests.support.captures import BROKER, CLIENTS, System, pcap
 from tests.support.pages import shown_cluster
 
@@ -151,7 +148,7 @@ def on_files():
         shutil.copy(FILES / "capture-4b4d2ac1.pcap.gz", "run.pcap.gz")
         shutil.copy(FILES / "scenario.toml", "scenario.toml")
         for number, command in enumerate(IN_TURN):
-            finished = run(*command.split(), "--json")
+            finished = run_here(*command.split(), "--json")
             label = command + " again" * (command in IN_TURN[:number])
             yield f"status {label}", str(finished.returncode)
             yield from json_keys(label, json.loads(finished.stdout.splitlines()[-1]))
@@ -160,22 +157,12 @@ def on_files():
         system.wire.connect(CLIENTS["ana"], "PUSH", BROKER, "ROUTER")
         Path("mistake.pcap").write_bytes(pcap(system.wire.packets))
         yield from json_keys("tap run.pcap.gz", {"findings": documents("tap", "mistake.pcap")[-1]["findings"]})
-    heads = run(*BENCH.split()).stdout.splitlines()[0].split(",")
+    heads = run_here(*BENCH.split()).stdout.splitlines()[0].split(",")
     yield from (("column bench --csv", f"{place}:{head}") for place, head in enumerate(heads, 1))
 
 
-def run(*arguments):
-    """Run a command in this process, with an empty input. A new interpreter for each would take a minute."""
-    with patch("sys.stdin", io.StringIO()), contextlib.redirect_stdout(io.StringIO()) as output:
-        try:
-            status = main([*map(str, arguments)])
-        except SystemExit as end:
-            status = end.code
-    return CompletedProcess(arguments, status, output.getvalue())
-
-
 def documents(*arguments):
-    return [json.loads(line) for line in run(*arguments, "--json").stdout.splitlines()]
+    return [json.loads(line) for line in run_here(*arguments, "--json").stdout.splitlines()]
 
 
 def json_keys(command, document):

@@ -9,7 +9,7 @@ import lzma
 
 import pytest
 
-from tests.compatibility.released_files import FILES, GERAL, ran, unpacked
+from tests.compatibility.released_files import FILES, GERAL, ran_here, unpacked
 
 pytestmark = pytest.mark.processes
 
@@ -36,7 +36,7 @@ def test_data_folder_of_the_first_version_keeps_all_data(new_cluster, connect, t
     assert texts(client, user="bia") == ["segredo de ana"]
     client.write("publish", user="ana", channel="geral", message="hoje")
     assert texts(client, channel="geral")[-1] == "hoje"
-    members = json.loads(ran("members", "--json", "--base-port", str(cluster.base_port)))
+    members = json.loads(ran_here("members", "--json", "--base-port", str(cluster.base_port)))
     assert "s4" in json.dumps(members)
     assert cluster.end() == 0
     assert "damaged" not in cluster.errors()
@@ -44,7 +44,7 @@ def test_data_folder_of_the_first_version_keeps_all_data(new_cluster, connect, t
 
 def test_backup_of_the_first_version_is_restored_completely(new_cluster, connect, tmp_path):
     data = tmp_path / "restored"
-    ran("restore", unpacked("backup", tmp_path), "--new-cluster", "--data", data)
+    ran_here("restore", unpacked("backup", tmp_path), "--new-cluster", "--data", data)
     cluster = new_cluster("--data", data)
     cluster.begin()
     cluster.wait_ready()
@@ -65,14 +65,14 @@ def journal(tmp_path):
 
 
 def test_journal_of_the_first_version_is_drawn_plotted_and_exported(journal, tmp_path):
-    assert "s3" in ran("diagram", journal, "--around", "kill")
-    assert "<svg" in ran("diagram", journal, "--svg", "-")
-    ran("plot", journal, "--svg", tmp_path / "plot.svg")
-    assert "s1" in ran("export", "shiviz", journal)
-    lines = ran("export", "lines", journal).splitlines()
+    assert "s3" in ran_here("diagram", journal, "--around", "kill")
+    assert "<svg" in ran_here("diagram", journal, "--svg", "-")
+    ran_here("plot", journal, "--svg", tmp_path / "plot.svg")
+    assert "s1" in ran_here("export", "shiviz", journal)
+    lines = ran_here("export", "lines", journal).splitlines()
     assert len(lines) >= len(journal.read_text("utf-8").splitlines())
 
 
 def test_scenario_of_the_first_version_runs_and_passes_its_checks():
-    ran("scenario", "check", FILES / "scenario.toml")
-    ran("scenario", "run", FILES / "scenario.toml")
+    ran_here("scenario", "check", FILES / "scenario.toml")
+    ran_here("scenario", "run", FILES / "scenario.toml")

@@ -13,7 +13,6 @@ from coreto.web.teaching.lesson_fit import card_with_names
 from coreto.web.teaching.own_lessons import read_own
 from coreto.web.teaching.progress import Position, Progress, ProgressFile
 from coreto.web.teaching.votes import votes_csv
-from tests.support.program import run
 
 pytestmark = pytest.mark.processes
 
@@ -77,8 +76,8 @@ def test_lesson_file_in_format_2_is_still_parsed_correctly():
 @pytest.mark.parametrize(
     ("number", "target"), [(2, "machines/consensus/tenure.py"), (3, "core/consensus/tenure.py: has_quorum")]
 )
-def test_lesson_with_a_dead_link_opens_and_learn_names_the_link(number, target):
-    finished = run("learn", FILES / f"lesson-format-{number}.md", "--lang", "en")
+def test_lesson_with_a_dead_link_opens_and_learn_names_the_link(number, target, run_cli):
+    finished = run_cli("learn", FILES / f"lesson-format-{number}.md")
     assert finished.returncode == 0
     assert f"the link to {target} is dead" in finished.stdout
 

@@ -11,7 +11,7 @@ import pytest
 
 from coreto.client import Client, RefusedError
 from coreto.commands.names.saved_codes import SavedCodes
-from tests.compatibility.released_files import ran, unpacked
+from tests.compatibility.released_files import ran_here, unpacked
 
 CODE = "kfm7-pqa3-zzt9-wec4"
 
@@ -78,7 +78,7 @@ def test_data_folder_from_release_0_3_0_keeps_its_user_names_and_name_codes(new_
             with pytest.raises(RefusedError) as refusal:
                 client.publish(user, "geral", "oi")
             assert refusal.value.rule == rule
-        ran("exec", "--data", data, "/class open")
+        ran_here("exec", "--data", data, "/class open")
         for user, code in codes.items():
             client.protect(user, code)
         for user in ("ana", "bia"):
@@ -86,7 +86,7 @@ def test_data_folder_from_release_0_3_0_keeps_its_user_names_and_name_codes(new_
         assert client.publish("Iara", "geral", "voltei")["seq"] == 2
         client.login("joao")
         assert client.history(user="joao") == [], "a deleted channel had this name"
-        ran("exec", "--data", data, f"/class confirm ana {client.claim('ana', codes['bia'])['digits']}")
+        ran_here("exec", "--data", data, f"/class confirm ana {client.claim('ana', codes['bia'])['digits']}")
         client.login("ana", codes["bia"])
         assert [row.message for row in client.history(user="ana")] == ["nota de ana"]
         assert cluster.end() == 0

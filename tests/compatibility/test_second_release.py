@@ -12,7 +12,7 @@ import pytest
 from coreto.cli.parser import parse
 from coreto.client import Client, RefusedError
 from coreto.projects.check.programs.check_file import read_check_file
-from tests.compatibility.released_files import FILES, ran, unpacked
+from tests.compatibility.released_files import FILES, ran_here, unpacked
 
 pytestmark = pytest.mark.processes
 
@@ -22,7 +22,7 @@ def test_second_release_data_folder_keeps_messages_channels_and_moderation(kind,
     data = unpacked(f"{kind}-048bf916", tmp_path)
     if kind == "backup":
         backup, data = data, tmp_path / "restored"
-        ran("restore", backup, "--new-cluster", "--data", data)
+        ran_here("restore", backup, "--new-cluster", "--data", data)
     cluster = new_cluster("--data", data)
     cluster.begin()
     cluster.wait_ready()
@@ -56,13 +56,13 @@ def test_second_release_data_folder_keeps_messages_channels_and_moderation(kind,
 def test_second_release_journal_can_still_be_drawn_and_exported(tmp_path):
     journal = tmp_path / "journal.jsonl"
     journal.write_bytes(lzma.decompress((FILES / "journal-048bf916.jsonl.xz").read_bytes()))
-    assert "s3" in ran("diagram", journal, "--around", "kill")
-    assert len(ran("export", "lines", journal).splitlines()) >= len(journal.read_text("utf-8").splitlines())
-    ran("export", "page", journal, "--output", tmp_path / "page.html")
+    assert "s3" in ran_here("diagram", journal, "--around", "kill")
+    assert len(ran_here("export", "lines", journal).splitlines()) >= len(journal.read_text("utf-8").splitlines())
+    ran_here("export", "page", journal, "--output", tmp_path / "page.html")
 
 
 def test_second_release_scenario_file_is_still_valid():
-    ran("scenario", "check", FILES / "scenario-048bf916.toml")
+    ran_here("scenario", "check", FILES / "scenario-048bf916.toml")
 
 
 def test_second_release_dialect_file_still_translates_requests_and_replies(new_cluster, connect):

@@ -11,7 +11,7 @@ import pytest
 from coreto.client import Client, RefusedError
 from coreto.journal.file import read_journal
 from coreto.projects.check.editions import read_edition
-from tests.compatibility.released_files import FILES, ran, unpacked
+from tests.compatibility.released_files import FILES, ran_here, unpacked
 
 pytestmark = pytest.mark.processes
 
@@ -21,7 +21,7 @@ def test_third_release_data_folder_keeps_messages_channels_and_moderation(name, 
     data = unpacked(name, tmp_path)
     if is_backup := name.startswith("backup"):
         backup, data = data, tmp_path / "restored"
-        ran("restore", backup, "--new-cluster", "--data", data)
+        ran_here("restore", backup, "--new-cluster", "--data", data)
     cluster = new_cluster("--data", data, "--lang", "en")
     cluster.begin()
     cluster.wait_ready()
@@ -43,7 +43,7 @@ def test_third_release_journal_can_still_be_read_and_drawn(tmp_path):
     journal = tmp_path / "journal.jsonl"
     journal.write_bytes(lzma.decompress((FILES / "journal-4b4d2ac1.jsonl.xz").read_bytes()))
     assert len(read_journal(journal)[1]) == 1225
-    assert "s3" in ran("diagram", journal, "--around", "kill")
+    assert "s3" in ran_here("diagram", journal, "--around", "kill")
 
 
 def test_third_release_course_edition_file_still_overrides_requirements():
