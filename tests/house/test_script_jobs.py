@@ -18,6 +18,7 @@ from tests.support.variants import marked
 ROOT = Path(__file__).parents[2]
 SHARED = (".venv", ".cache", "node_modules")
 NOT_COPIED = shutil.ignore_patterns(*SHARED, ".git", "dist", ".hypothesis")
+CATALOGUE = "app/coreto/texts/locale/pt/LC_MESSAGES/coreto.po"
 JOB_SECONDS = 280
 DONE_OR_GOAL_MISSED = (0, 1)
 """A short run on a busy machine may miss the goal for its figure."""
@@ -59,6 +60,7 @@ MEASUREMENTS = (
     "measure tap --messages 2000",
 )
 """Each of these loads a real cluster for some seconds, and must print a figure."""
+JOBS |= dict.fromkeys(MEASUREMENTS, r"\d")
 RUN_ELSEWHERE = {
     "build": "tests/packaging/conftest.py",
     "compile": "tests/simulator/random_runs/test_compiled.py",
@@ -83,7 +85,7 @@ pytestmark = [
     pytest.mark.processes,
     pytest.mark.skipif(sys.platform != "linux", reason="the scripts are written for Debian"),
 ]
-nightly = pytest.mark.nightly("takes long, and only a change of the script or of what it calls can break it")
+FURTHER = pytest.mark.nightly("takes long, and only a change of the script or of what it calls can break it")
 
 
 @pytest.fixture(scope="module")
@@ -113,7 +115,7 @@ def run_script(checkout, job, statuses=(0,)):
 
 
 def test_every_developer_script_and_measurement_has_a_smoke_test():
-    jobs = [job.split() for job in (*JOBS, *MEASUREMENTS)]
+    jobs = [job.split() for job in JOBS]
     scripts = {path.name for path in (ROOT / "scripts").iterdir() if path.is_file() and not path.suffix}
     assert scripts == {job[0] for job in jobs} | {*GENERATORS, *RUN_ELSEWHERE, *OWN_TESTS}
     assert all((ROOT / file).exists() for file in RUN_ELSEWHERE.values())
@@ -129,19 +131,14 @@ def test_generator_script_reproduces_its_committed_output_file(checkout, script)
     assert filecmp.cmp(checkout / file, ROOT / file, shallow=False)
 
 
-@pytest.mark.parametrize("job", marked(JOBS, nightly, but=["release --notes"]))
+@pytest.mark.parametrize("job", marked(JOBS, FURTHER, but=["release --notes"]))
 def test_each_developer_script_prints_its_expected_output(checkout, job):
+    if job in MEASUREMENTS:
+        require("nats-server")
     assert re.search(JOBS[job], run_script(checkout, job, statuses=DONE_OR_GOAL_MISSED), re.MULTILINE)
 
 
-@nightly
-@pytest.mark.parametrize("job", MEASUREMENTS)
-def test_each_measurement_script_prints_a_number(checkout, job):
-    require("nats-server")
-    assert re.search(r"\d", run_script(checkout, job, statuses=DONE_OR_GOAL_MISSED))
-
-
-@nightly
+@pytest.mark.nightly("installs an environment of its own, and loads both systems for real seconds")
 @needs("nats-server")
 def test_bench_peers_script_prints_a_comparison_with_nats():
     """It installs the checkout into an environment of its own, which must not point to a copy."""
@@ -154,42 +151,42 @@ def test_run_script_starts_coreto(checkout):
     assert run_script(checkout, "run --version").startswith("coreto ")
 
 
-@nightly
-def test_messages_script_adds_a_new_text_to_the_catalogue(checkout):
-    (checkout / "app/coreto/new_text.py").write_text('_("A text that is new.")\n')
-    run_script(checkout, "messages")
-    catalogue = checkout / "app/coreto/texts/locale/pt/LC_MESSAGES/coreto.po"
-    assert 'msgid "A text that is new."' in catalogue.read_text("utf-8")
+@pytest.mark.nightly("these scripts take no file names, and read every source file")
+@pytest.mark.parametrize(
+    ("script", "new_file", "text", "updated_file", "line"),
+    [
+        ("format", "scripts/untidy.py", "x=1", "scripts/untidy.py", "x = 1"),
+        ("messages", "app/coreto/new_text.py", '_("A text that is new.")', CATALOGUE, 'msgid "A text that is new."'),
+    ],
+    ids=["format", "messages"],
+)
+def test_script_that_rewrites_sources_takes_in_a_new_file(checkout, script, new_file, text, updated_file, line):
+    (checkout / new_file).write_text(f"{text}\n")
+    run_script(checkout, script)
+    assert line in (checkout / updated_file).read_text("utf-8").splitlines()
 
 
-@nightly
-def test_format_script_reformats_a_file(checkout):
-    file = checkout / "scripts/untidy.py"
-    file.write_text("x=1\n")
-    run_script(checkout, "format")
-    assert file.read_text() == "x = 1\n"
-
-
-@nightly
+@pytest.mark.nightly("installs mutmut, and this is already its smallest subject")
 def test_mutation_testing_script_kills_all_mutants_of_the_majority_code(checkout):
     with machine_network():  # it installs mutmut
         printed = run_script(checkout, "mutate majority")
     assert re.match(r"majority: [1-9]\d* killed, 0 left", printed)
 
 
-@nightly
-@needs("tmux")
-def test_screens_script_saves_the_terminal_output(checkout):
-    for screen in (checkout / "tests/prompt/screens").glob("*.txt"):
-        screen.unlink()
-    run_script(checkout, "screens narrow")
-    assert [screen for screen in (checkout / "tests/prompt/screens").glob("*.txt") if screen.read_text("utf-8")]
-
-
-@nightly
-@needs("chromium", "pngquant")
-def test_page_pictures_script_takes_the_readme_screenshot(checkout):
-    picture = checkout / "docs/pictures/page/overview.en.png"
-    picture.unlink()
-    run_script(checkout, "page-pictures")
-    assert picture.read_bytes().startswith(b"\x89PNG")
+@pytest.mark.nightly("each script plays whole sessions on a real cluster, in real time")
+@pytest.mark.parametrize(
+    ("job", "file", "content"),
+    [
+        pytest.param(
+            "screens narrow", "tests/prompt/screens/narrow-60-columns-3-help.txt", b"/help", marks=needs("tmux")
+        ),
+        pytest.param(
+            "page-pictures", "docs/pictures/page/overview.en.png", b"\x89PNG", marks=needs("chromium", "pngquant")
+        ),
+    ],
+    ids=["screens", "page-pictures"],
+)
+def test_script_that_captures_screens_takes_a_deleted_one_again(checkout, job, file, content):
+    (checkout / file).unlink()
+    run_script(checkout, job)
+    assert content in (checkout / file).read_bytes()

@@ -35,7 +35,6 @@ pytestmark = pytest.mark.processes
 FOLDER = Path(__file__).parents[2] / "docs/protocol/starters"
 NODE_MODULES = Path(__file__).parent / "node/node_modules"
 LINES_MAX = 150
-INTERRUPTED_REQUESTS = 2000
 HEARD_SECONDS = 20.0
 """A client may fetch a missed first message only after five seconds without a publication."""
 
@@ -166,7 +165,7 @@ def test_starter_programs_are_short(name):
     assert len((FOLDER / name).read_text("utf-8").splitlines()) < LINES_MAX
 
 
-@pytest.mark.nightly("a whole check for each language; CI checks the starters in Python")
+@pytest.mark.nightly("the check waits for real timeouts in any language; tests/projects/check has Python in CI")
 @pytest.mark.parametrize("part", ["client", "server"])
 @pytest.mark.parametrize("kind", ["node", "go", "c", "java"])  # tests/projects/check has those in Python
 def test_starter_programs_pass_coreto_check(commands, tmp_path, kind, part):
@@ -327,9 +326,9 @@ def test_starter_server_learns_the_coordinator_from_the_servers_topic(commands, 
             wait_until(lambda: peer.ask("election")["coordinator"] == "b", "it follows b")
 
 
-@pytest.mark.nightly("builds the server in Go, and sends it thousands of requests")
+@pytest.mark.parametrize("request_count", [200, pytest.param(2000, marks=pytest.mark.nightly("more requests"))])
 @pytest.mark.skipif(sys.platform != "linux", reason="finds the threads of a process in /proc")
-def test_go_server_answers_while_signals_interrupt_its_threads(commands, tmp_path, context):
+def test_go_server_answers_while_signals_interrupt_its_threads(commands, tmp_path, context, request_count):
     """Go's runtime sends SIGURG to preempt a goroutine. A call to ZeroMQ in that thread then fails with EINTR."""
     address, over = free_address(), threading.Event()
 
@@ -348,7 +347,7 @@ def test_go_server_answers_while_signals_interrupt_its_threads(commands, tmp_pat
             wait_until(partial(broker.poll, 0, zmq.POLLOUT), "it has connected")
             pool.submit(interrupt)
             try:
-                for _request in range(INTERRUPTED_REQUESTS):
+                for _request in range(request_count):
                     broker.send_multipart([b"", msgpack.packb({"service": "users", "data": {}})])
                     assert broker.poll(HEARD_SECONDS * 1000), server.errors()
                     assert msgpack.unpackb(broker.recv_multipart()[1])["data"]["users"] == []
