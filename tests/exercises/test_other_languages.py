@@ -153,14 +153,44 @@ def test_planted_bug_fails_by_the_same_rule_as_in_python(bug, language):
     assert (explanation.location is None) <= (twin.location is None or bug in ("flood", "global log"))
 
 
-def test_global_that_only_outlives_a_crash_is_found():
-    edits = {
-        'this.load("log", [])': 'this.load("started") ? logs[this.id] : (logs[this.id] = [])',
-        "this.committed = 0;": "this.committed = 0; this.store({ started: 1 });",
-        "this.log = [...this.log.slice(0, start), ...entries];": "this.log.splice(start, Infinity, ...entries);",
-        "class Chat": "const logs = {};\nclass Chat",
-    }
-    assert first_failure(*program("chat", "js", edits), range(2)).failure.rule == "shared-state"
+GLOBAL_COUNT = """const { Node, runExercise } = require("./coreto.js");
+const starts = {};
+class Clock extends Node {
+  onStart() {
+    starts[this.id] = this.load("started") ? (starts[this.id] ?? 0) + 1 : 1;
+    this.store({ started: starts[this.id] });
+    this.clock = this.load("clock", 0);
+  }
+  onRequest({ to, text }) {
+    this.store({ clock: ++this.clock });
+    this.send(to, { text, clock: this.clock });
+    this.report({ sent: text, clock: this.clock });
+  }
+  onMessage(sender, { text, clock }) {
+    this.clock = Math.max(this.clock, clock) + 1;
+    this.store({ clock: this.clock });
+    this.report({ received: text, clock: this.clock });
+  }
+}
+runExercise("lamport", Clock);
+"""
+GLOBAL_LOG = {
+    'this.load("log", [])': 'this.load("started") ? logs[this.id] : (logs[this.id] = [])',
+    "this.committed = 0;": "this.committed = 0; this.store({ started: 1 });",
+    "this.log = [...this.log.slice(0, start), ...entries];": "this.log.splice(start, Infinity, ...entries);",
+    "class Chat": "const logs = {};\nclass Chat",
+}
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        pytest.param(GLOBAL_COUNT, id="count of starts"),
+        pytest.param(program("chat", "js", GLOBAL_LOG)[1], id="chat", marks=pytest.mark.nightly("longer runs")),
+    ],
+)
+def test_global_that_only_outlives_a_crash_is_found(source):
+    assert first_failure(Path("mine.cjs"), source, range(2)).failure.rule == "shared-state"
 
 
 MAP_ORDER = {
