@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.catalogue import DEFAULT_SEEDS, EXERCISES
 from coreto.exercises.search import REPEATED_SEEDS, Search
 from coreto.exercises.student_code.solution import Solution
 from tests.exercises.mistakes import MISTAKES
@@ -47,7 +47,8 @@ def test_correct_program_passes_every_level(name, seeds, repeated_seeds, monkeyp
 
 @pytest.mark.parametrize("mistake", marked(MISTAKES, LONG_SEARCH, only=FOUND_LATE, name=name_of), ids=name_of)
 def test_each_known_student_mistake_is_caught_with_the_default_seeds(mistake):
-    _level, failed_run = first_failure(solution_text(mistake.exercise, mistake.edits), levels=[mistake.level])
+    search = Search(Solution(Path("solution.py"), solution_text(mistake.exercise, mistake.edits)))
+    failed_run = next(result for seed in DEFAULT_SEEDS if (result := search.test_seed(mistake.level, seed)))
     assert failed_run.failure.line is None, "the edit must not merely raise an exception"
 
 

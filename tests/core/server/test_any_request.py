@@ -12,6 +12,7 @@ from coreto.core.settings import DEFAULTS
 from coreto.wire.envelope import read
 from coreto.wire.request_readers import READERS
 from tests.core.server.chat_server import ChatServer
+from tests.support.variants import marked
 
 REQUESTS = 20_000
 NASTY = [
@@ -96,7 +97,7 @@ def harmless(raw):
     return getattr(made, "time", None) is None and getattr(made, "adjust", None) is None
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", marked(range(4), pytest.mark.nightly("a further seed"), but=["0", "1"]))
 def test_any_request_gets_exactly_one_valid_reply(seed):
     chance = random.Random(seed)
     chat_server = ChatServer()
