@@ -35,8 +35,9 @@ def needs_none(node: Function | ast.ClassDef) -> bool:
 
 def offenders(judge: Callable[[ast.Module], list[str]]) -> list[str]:
     """Return the path and the findings of `judge` for every module that has some."""
-    trees = {path: ast.parse(path.read_text("utf-8")) for path in MODULES}
-    return [f"{path.relative_to(ROOT)}: {found}" for path, tree in trees.items() for found in judge(tree)]
+    # One tree at a time, because the garbage collector would keep visiting them all.
+    trees = ((path, ast.parse(path.read_text("utf-8"))) for path in MODULES)
+    return [f"{path.relative_to(ROOT)}: {found}" for path, tree in trees for found in judge(tree)]
 
 
 def test_modules_and_public_classes_have_a_docstring():
