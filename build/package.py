@@ -28,7 +28,7 @@ LAUNCHERS = {
 ICONS = {"linux": "coreto.svg", "darwin": "coreto.icns", "win32": "coreto.ico"}
 MEBIBYTE = 2**20
 COMPRESSION_LEVEL = 6
-"""For the single file. PyInstaller's own level, 9, takes several times as long, and saves less than 1%."""
+"""For the single file. PyInstaller's own level, 9, is much slower, and saves less than 1%."""
 
 
 def main() -> int:

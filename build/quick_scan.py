@@ -1,4 +1,4 @@
-"""Halves the time that PyInstaller takes to find a program's modules, without changing what it finds.
+"""Shortens the time that PyInstaller takes to find a program's modules, without changing what it finds.
 
 It disassembles every function of every module, but looks only for imports and for global names. Few functions have
 either, and their opcodes show that far sooner than `dis` does. Like `loading`, this patches a private part of

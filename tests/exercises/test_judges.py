@@ -40,7 +40,7 @@ name_of = attrgetter("name")
 )
 @pytest.mark.parametrize("name", marked(CORRECT_PROGRAMS, SECOND_DESIGN, only=["replicated-chat, another design"]))
 def test_correct_program_passes_every_level(name, seeds, repeated_seeds, monkeypatch):
-    """A repeated seed costs as much as five others."""
+    """A repeated seed costs as much as several others."""
     monkeypatch.setattr("coreto.exercises.search.REPEATED_SEEDS", repeated_seeds)
     assert first_failure(CORRECT_PROGRAMS[name], seeds) is None
 

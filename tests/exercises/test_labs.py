@@ -49,7 +49,7 @@ def first_sentence(source, level, seeds):
 )
 @pytest.mark.parametrize("solution", SOLUTIONS)
 def test_correct_solution_passes_every_level(solution, seeds, repeated_seeds, monkeypatch):
-    """A repeated seed costs as much as five others."""
+    """A repeated seed costs as much as several others."""
     monkeypatch.setattr("coreto.exercises.search.REPEATED_SEEDS", repeated_seeds)
     search = search_of(SOLUTIONS[solution])
     assert search.exercise.name == lab_of(solution)
