@@ -7,7 +7,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-from PyInstaller.lib.modulegraph import util
 from PyInstaller.utils.hooks import collect_data_files, collect_submodules
 
 HERE = Path(SPECPATH)
@@ -15,7 +14,6 @@ sys.path.insert(0, str(HERE))
 
 import glibc
 import licences
-import quick_scan
 from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.exercises.workers.worker_process import PACKAGED_NAME
 from coreto.launcher.program.unpacked import MARKER
@@ -23,7 +21,6 @@ from coreto.teaching.manual import documents, linked_sources
 
 WORK = Path(os.environ["CORETO_BUILD_WORK"])
 
-util.iterate_instructions = quick_scan.wanted_instructions
 gc.disable()  # the analysis holds millions of syntax nodes, and the collector would visit them again and again
 
 # Never used here: test suites, other terminals, other event loops, TLS (hashlib has its own digests; ours are CRC-32
