@@ -174,6 +174,24 @@ class Clock extends Node {
 }
 runExercise("lamport", Clock);
 """
+GLOBAL_CLOCK = """const { Node, runExercise } = require("./coreto.js");
+const clocks = {};
+class Clock extends Node {
+  onStart() {
+    clocks[this.id] = this.load("started") ? (clocks[this.id] ?? 0) : 0;
+    this.store({ started: true });
+  }
+  onRequest({ to, text }) {
+    this.send(to, { text, clock: ++clocks[this.id] });
+    this.report({ sent: text, clock: clocks[this.id] });
+  }
+  onMessage(sender, { text, clock }) {
+    clocks[this.id] = Math.max(clocks[this.id], clock) + 1;
+    this.report({ received: text, clock: clocks[this.id] });
+  }
+}
+runExercise("lamport", Clock);
+"""
 GLOBAL_LOG = {
     'this.load("log", [])': 'this.load("started") ? logs[this.id] : (logs[this.id] = [])',
     "this.committed = 0;": "this.committed = 0; this.store({ started: 1 });",
@@ -186,11 +204,12 @@ GLOBAL_LOG = {
     "source",
     [
         pytest.param(GLOBAL_COUNT, id="count of starts"),
+        pytest.param(GLOBAL_CLOCK, id="clock, which a message repairs"),
         pytest.param(program("chat", "js", GLOBAL_LOG)[1], id="chat", marks=pytest.mark.nightly("longer runs")),
     ],
 )
 def test_global_that_only_outlives_a_crash_is_found(source):
-    assert first_failure(Path("mine.cjs"), source, range(2)).failure.rule == "shared-state"
+    assert first_failure(Path("mine.cjs"), source, range(6)).failure.rule == "shared-state"
 
 
 MAP_ORDER = {

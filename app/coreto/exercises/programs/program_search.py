@@ -15,7 +15,7 @@ from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.programs.program_solution import ProgramSolution
 from coreto.exercises.programs.real_clock import clock_sentence, depends_on_real_time
 from coreto.exercises.programs.shared_memory import REPEATS, Life, Outcome, check_life, lives_in, sharing_error
-from coreto.exercises.search import BaseSearch, exercise_by_name, require_same_exercise
+from coreto.exercises.search import REPEATED_SEEDS, BaseSearch, exercise_by_name, require_same_exercise
 from coreto.exercises.shrinking import FailedRun, shrink
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
 from coreto.exercises.tasks.loader import load_exercise
@@ -26,6 +26,8 @@ ATTEMPTS_MAX = 30
 """How often a failed schedule is run to record its failure again."""
 LIVES_MAX = 6
 """How many lives of a failed run are replayed. Each needs a new process."""
+RESTART_SEEDS = 6
+"""Seeds from which restarted lives are chosen. The first two may have no node that had something to forget."""
 _KILLING_RULES = ("endless-loop", "memory", NO_ANSWER, CONCURRENCY)
 """Failures that end the process, and so are too slow to shrink."""
 
@@ -34,10 +36,25 @@ class _PlayedLife(NamedTuple):
     life: Life
     judge: Judge
     run: Run
+    has_past: bool
+    """Whether the node had any input in an earlier life, and so something to forget."""
 
-    def weight(self) -> tuple[bool, int]:
+    def weight(self) -> tuple[bool, bool, int]:
         """What a node has on its disk is what a global variable would most likely hold instead."""
-        return bool(self.life.disk), sum(len(step.actions) for step in self.life.steps)
+        return self.has_past, bool(self.life.disk), sum(len(step.actions) for step in self.life.steps)
+
+
+def _most_revealing(restarted_lives: list[_PlayedLife]) -> list[_PlayedLife]:
+    """Return the longest two lives, and the longest for each other kind of first input. A message can make up for what
+    a node has forgotten, as a higher Lamport timestamp does, where a request or a timer would have shown it."""
+    chosen: list[_PlayedLife] = []
+    first_inputs: set[StepKind] = set()
+    for played in sorted(restarted_lives, key=_PlayedLife.weight, reverse=True):
+        first_input = {step.kind for step in played.life.steps[1:2]}
+        if len(chosen) < 2 or not first_input <= first_inputs:
+            chosen.append(played)
+            first_inputs |= first_input
+    return chosen
 
 
 class ProgramSearch(BaseSearch[ProgramSolution]):
@@ -68,19 +85,25 @@ class ProgramSearch(BaseSearch[ProgramSolution]):
         return [*warnings, self._clock_sentence] if self._is_real_time(schedule, self._run(schedule)) else warnings
 
     def check_isolation(self, level: int, seeds: Sequence[int]) -> None:
-        """Replay the longest life that began with a start, and the longest two that began with a restart."""
+        """Replay the longest life that began with a start, and a few that began with a restart."""
         first_lives: list[_PlayedLife] = []
         later_lives: list[_PlayedLife] = []
-        for seed in seeds:
+        for number, seed in enumerate(seeds[:RESTART_SEEDS]):
+            if number == REPEATED_SEEDS and not later_lives:  # this level has no restarts
+                break
             for schedule in self.exercise.draw_schedules(level, seed):
                 judge = self.exercise.judge(schedule)
                 run = self._simulate(judge)
+                nodes_with_past: set[int] = set()
                 for life in lives_in(run):
-                    lives = first_lives if life.steps[0].kind is StepKind.START else later_lives
-                    lives.append(_PlayedLife(life, judge, run))
-        chosen = nlargest(1, first_lives, _PlayedLife.weight) + nlargest(2, later_lives, _PlayedLife.weight)
+                    start, *inputs = life.steps
+                    lives = first_lives if start.kind is StepKind.START else later_lives
+                    lives.append(_PlayedLife(life, judge, run, start.node in nodes_with_past))
+                    if inputs:
+                        nodes_with_past.add(start.node)
+        chosen = nlargest(1, first_lives, _PlayedLife.weight) + _most_revealing(later_lives)
         with self._naming_the_clock():
-            for life, judge, run in chosen:
+            for life, judge, run, _has_past in chosen:
                 if check_life(self.solution, judge, run, life) is Outcome.RANDOM:
                     self._require_pass_in_own_processes(judge.schedule)
                     return
