@@ -115,7 +115,7 @@ class ClientProtocol:
                     for post in posts[first_index : first_index + POSTS_MAX]
                     if post.wire.time < exchange.wire.time + PUBLISHED_SECONDS
                 ]
-                votes.update({pair for post in following_posts for pair in self._echoed_fields(exchange, post)})
+                votes.update(set(self._echoed_fields(exchange, following_posts)))
             if votes:
                 # A post repeats the user's name as well as the text, so the votes alone cannot tell the two fields
                 # apart.
@@ -149,14 +149,23 @@ class ClientProtocol:
             self.channels |= self._values(shape, form.channel)
             self.texts |= self._values(shape, form.text)
 
-    def _echoed_fields(self, request: Exchange, post: Exchange) -> Iterable[tuple[Path, Path]]:
+    def _echoed_fields(self, request: Exchange, posts: Iterable[Exchange]) -> Iterable[tuple[Path, Path]]:
         """Yield each pair of a request's fields of which the first is in a post's topic, and the second in its text."""
-        name = name_in_topic(post.wire.topic, {str(leaf.value) for leaf in request.names})
-        topics = [leaf for leaf in request.names if leaf.value == name]
-        for channel in topics or [leaf for leaf in request.names if has_whole_name(post.wire.topic, str(leaf.value))]:
-            for text in self._own_texts(request, channel):
+        pairs_by_topic: dict[str, list[tuple[Leaf, Leaf]]] = {}
+        for post in posts:
+            topic = post.wire.topic
+            if topic not in pairs_by_topic:
+                pairs_by_topic[topic] = self._channels_and_texts(request, topic)
+            for channel, text in pairs_by_topic[topic]:
                 if any(str(text.value) in published_text for published_text in post.content.texts):
                     yield channel.path, text.path
+
+    def _channels_and_texts(self, request: Exchange, topic: str) -> list[tuple[Leaf, Leaf]]:
+        """Return each field of a request that is in a topic, with each other field that could be the chat text."""
+        name = name_in_topic(topic, {str(leaf.value) for leaf in request.names})
+        channels = [leaf for leaf in request.names if leaf.value == name]
+        channels = channels or [leaf for leaf in request.names if has_whole_name(topic, str(leaf.value))]
+        return [(channel, text) for channel in channels for text in self._own_texts(request, channel)]
 
     def _own_texts(self, request: Exchange, channel: Leaf) -> list[Leaf]:
         """Return the texts of a request that could be the chat text: not its channel, and not a value of its sender's
@@ -324,6 +333,7 @@ class ClientProtocol:
         """Whether the replies to these requests look like a list of names: they have a list, a text such as `a,b,c`, or
         a text of an earlier request. A request that itself names a channel does not count: it asks for the channel's
         history, or joins it."""
+        first_request_values = self._first_request_values()
         for exchange in self._groups[shape]:
             answer = exchange.answer
             if answer is None or any(leaf.value in self.channels for leaf in exchange.names):
@@ -335,9 +345,7 @@ class ClientProtocol:
                 for leaf in other.names
             }
             possible_channels = (
-                (self.channels | earlier_values)
-                - {leaf.value for leaf in exchange.names}
-                - self._first_request_values()
+                (self.channels | earlier_values) - {leaf.value for leaf in exchange.names} - first_request_values
             )
             is_joined = not exchange.names and any("," in text and " " not in text for text in answer.texts)
             if (

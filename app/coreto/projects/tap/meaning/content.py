@@ -38,6 +38,7 @@ _SEPARATOR = re.compile(r"""[\s,;:|=()\[\]{}"']+""")
 _PLAIN_TYPES = frozenset({str, int, float, bool})
 _MAP_TYPES = (dict, MapEntries)
 _CONTAINER_TYPES = (dict, list, tuple)
+_OPAQUE_TYPES = (bytes, dict, list)
 
 Path = tuple[str, ...]
 
@@ -161,7 +162,7 @@ class Message:
         is_decoded = all(part.codec is not None or part.format == "empty" for part in self.wire.parts)
         # A body that is only one value or a sentence may encode further fields in a way that Coreto does not know.
         has_fields = any(leaf.path for leaf in leaves)
-        is_opaque = any(isinstance(leaf.value, bytes | dict | list) and leaf.value for leaf in leaves)
+        is_opaque = any(isinstance(leaf.value, _OPAQUE_TYPES) and leaf.value for leaf in leaves)
         return is_decoded and has_fields and len(leaves) < LEAVES_MAX and not is_opaque
 
     def may_be_time(self, leaf: Leaf) -> bool:

@@ -9,34 +9,72 @@ that the reply *echoes* is a request id.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from functools import cached_property
 from itertools import pairwise, permutations
+
+import msgspec
 
 from coreto.journal.tapped_events import VISITOR
 from coreto.projects.tap.meaning.content import Content, Leaf, Path, content_of
 from coreto.projects.tap.meaning.message_kinds import Exchange
 from coreto.projects.tap.meaning.words import says
-from coreto.projects.tap.message import WireMessage
+from coreto.projects.tap.message import Host, WireMessage
 
 _MessageClass = tuple[str, str, frozenset[Path]]
 """The role of a message's author, its pattern, and its structure."""
 _Field = tuple[_MessageClass, Path]
 
 
-class Counters:
-    """Analyses how the integer fields in sampled messages change, to identify the logical clock."""
+class _Sampled(msgspec.Struct, frozen=True):
+    """A message as it was at an inference. Its author, and the author's name and role, may change afterwards."""
 
-    def __init__(self, sample: Sequence[Exchange]) -> None:
-        self.rising: dict[_MessageClass, set[Path]] = defaultdict(set)
-        self._constant: set[_Field] = set()
-        self._echoed = _echoed_numbers(sample)
-        self._followed = _followed_numbers(sample)
-        for (message_class, path), rises in _count_rises(sample).items():
+    number: int
+    author: Host
+    is_from_checker: bool
+    message_class: _MessageClass
+    counters: list[Leaf]
+
+
+_Pair = tuple[_Sampled, _Sampled | None]
+"""A message and its reply."""
+
+
+class Counters:
+    """Analyses how the integer fields in sampled messages change, to identify the logical clock.
+
+    Each analysis waits until it is needed: most systems name their clock, and then none is.
+    """
+
+    def __init__(self, sample: Iterable[Exchange]) -> None:
+        self._pairs: list[_Pair] = [
+            (_sampled(exchange.wire), _sampled(exchange.reply) if exchange.reply else None) for exchange in sample
+        ]
+
+    @cached_property
+    def rising(self) -> dict[_MessageClass, set[Path]]:
+        rising: dict[_MessageClass, set[Path]] = defaultdict(set)
+        for (message_class, path), rises in self._rises.items():
             # One rise may be chance, and a restart or two threads make even a clock fall now and then.
             if rises[True] >= 2 and rises[True] > 3 * rises[False]:
-                self.rising[message_class].add(path)
-            elif rises[False] and not rises[True]:
-                self._constant.add((message_class, path))
+                rising[message_class].add(path)
+        return rising
+
+    @cached_property
+    def _constant(self) -> set[_Field]:
+        return {field for field, rises in self._rises.items() if rises[False] and not rises[True]}
+
+    @cached_property
+    def _rises(self) -> dict[_Field, Counter[bool]]:
+        return _count_rises(self._pairs)
+
+    @cached_property
+    def _echoed(self) -> set[_Field]:
+        return _echoed_numbers(self._pairs)
+
+    @cached_property
+    def _followed(self) -> set[_Field]:
+        return _followed_numbers(self._pairs)
 
     def clock(self, wire: WireMessage, known_leaf: Leaf | None, kind_path: Path | None) -> Leaf | None:
         """Return the field of a message that is its logical clock, or None if none is certain.
@@ -50,12 +88,14 @@ class Counters:
             leaf for leaf in content.counters if leaf.path != kind_path and not says("other number", leaf.key)
         ]
         rising_leaves = [leaf for leaf in candidates if leaf.path in self.rising.get(message_class, ())]
-        rising_leaves = [
-            leaf for leaf in rising_leaves if (message_class, leaf.path) not in self._echoed
-        ] or rising_leaves
-        rising_leaves = [
-            leaf for leaf in rising_leaves if (message_class, leaf.path) in self._followed
-        ] or rising_leaves
+        if len(rising_leaves) > 1:
+            rising_leaves = [
+                leaf for leaf in rising_leaves if (message_class, leaf.path) not in self._echoed
+            ] or rising_leaves
+        if len(rising_leaves) > 1:
+            rising_leaves = [
+                leaf for leaf in rising_leaves if (message_class, leaf.path) in self._followed
+            ] or rising_leaves
         if len(rising_leaves) == 1:
             return rising_leaves[0]
         if known_leaf in (rising_leaves or candidates):
@@ -71,48 +111,49 @@ class Counters:
         return bool(self.rising) and leaf.key.isdigit() and (message_class, leaf.path) not in self._constant
 
 
-def _count_rises(sample: Sequence[Exchange]) -> dict[_Field, Counter[bool]]:
+def _sampled(wire: WireMessage) -> _Sampled:
+    content = content_of(wire)
+    return _Sampled(wire.number, wire.author, wire.author.name == VISITOR, _class_of(wire, content), content.counters)
+
+
+def _count_rises(pairs: Sequence[_Pair]) -> dict[_Field, Counter[bool]]:
     """Count for each field how often it rose between two messages of a host, and how often it did not. The checker's
     own messages are left out: it writes its clock into the field that it takes for one."""
-    wires = [
-        wire for exchange in sample for wire in (exchange.wire, exchange.reply) if wire and wire.author.name != VISITOR
-    ]
+    messages = [message for pair in pairs for message in pair if message and not message.is_from_checker]
     series: dict[tuple[_Field, object], list[object]] = defaultdict(list)
-    for wire in sorted(wires, key=lambda wire: wire.number):
-        content = content_of(wire)
-        for leaf in content.counters:
-            series[(_class_of(wire, content), leaf.path), wire.author].append(leaf.value)
+    for message in sorted(messages, key=lambda message: message.number):
+        for leaf in message.counters:
+            series[(message.message_class, leaf.path), message.author].append(leaf.value)
     steps: dict[_Field, Counter[bool]] = defaultdict(Counter)
     for (field, _author), values in series.items():
         steps[field].update(after > before for before, after in pairwise(values))  # type: ignore[operator]
     return steps
 
 
-def _echoed_numbers(sample: Sequence[Exchange]) -> set[_Field]:
+def _echoed_numbers(pairs: Sequence[_Pair]) -> set[_Field]:
     """Return the fields in which a request and its reply nearly always have the same number, at whatever positions."""
     echoes: Counter[_Field] = Counter()
-    for exchange in sample:
-        if exchange.reply is None:
+    for request, reply in pairs:
+        if reply is None:
             continue
-        for wire, other in permutations((exchange.wire, exchange.reply)):
-            content = content_of(wire)
-            values = [leaf.value for leaf in content_of(other).counters]
-            for leaf in content.counters:
+        for message, other in permutations((request, reply)):
+            values = [leaf.value for leaf in other.counters]
+            for leaf in message.counters:
                 # The sum is positive if more than four in five are echoed.
-                echoes[_class_of(wire, content), leaf.path] += 1 if leaf.value in values else -4
+                echoes[message.message_class, leaf.path] += 1 if leaf.value in values else -4
     return {field for field, count in echoes.items() if count > 0}
 
 
-def _followed_numbers(sample: Sequence[Exchange]) -> set[_Field]:
+def _followed_numbers(pairs: Sequence[_Pair]) -> set[_Field]:
     """Return the fields of requests whose number the reply often continues, as Lamport's rule demands."""
     votes: Counter[_Field] = Counter()
-    for exchange in sample:
-        values = [leaf.value for leaf in exchange.answer.counters] if exchange.answer else []
-        for leaf in exchange.content.counters:
+    for request, reply in pairs:
+        values = [leaf.value for leaf in reply.counters] if reply else []
+        for leaf in request.counters:
             # The reply to 17 has 18 by the course's rule, or 19 if the receipt adds 1 too.
             is_followed = isinstance(leaf.value, int) and (leaf.value + 1 in values or leaf.value + 2 in values)
             # The sum is positive if more than one in three is followed.
-            votes[_class_of(exchange.wire, exchange.content), leaf.path] += 2 if is_followed else -1
+            votes[request.message_class, leaf.path] += 2 if is_followed else -1
     return {field for field, count in votes.items() if count > 0}
 
 

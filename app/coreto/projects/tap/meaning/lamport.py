@@ -163,7 +163,10 @@ def _keys_for(choice: KeysByRoute, route: str) -> tuple[str, ...]:
 
 
 def _stamp_in(choice: KeysByRoute, route: str, numbers: dict[str, int]) -> Stamp | None:
-    return next((Stamp(key, numbers[key]) for key in _keys_for(choice, route) if key in numbers), None)
+    for key in _keys_for(choice, route):
+        if key in numbers:
+            return Stamp(key, numbers[key])
+    return None
 
 
 def _test_receive_rule(

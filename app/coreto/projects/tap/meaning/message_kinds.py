@@ -91,24 +91,24 @@ def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | Non
             values[leaf.path].append((exchange, leaf.value))
     # Timestamps are left out of the structures, so that a message that forgets its timestamp is no new type.
     time_paths = {leaf.path for exchange in sample for leaf in exchange.content.times}
-    structures = {exchange.content.structure - time_paths for exchange in sample}
+    timeless = {whole: whole - time_paths for whole in {exchange.content.structure for exchange in sample}}
+    structures = set(timeless.values())
     scores = {}
     for path, rows in values.items():
         distinct_values = {value for _exchange, value in rows}
-        covered_structures = {exchange.content.structure - time_paths for exchange, _value in rows}
+        if len(distinct_values) > KINDS_MAX:
+            continue  # as with a `text`
+        covered_structures = {timeless[exchange.content.structure] for exchange, _value in rows}
         is_named = bool(path) and says("kind", path[-1])
         first_exchange, _value = rows[0]
         # Protobuf leaves out an enum that has its first value, so one structure may lack the field.
         may_lack = first_exchange.wire.format == "protobuf"
-        # A `text` has too many values to be the kind, and a `channel` is missing from the login.
-        if len(distinct_values) > KINDS_MAX or len(covered_structures) < max(
-            len(structures) - may_lack, min(len(structures), 2)
-        ):
-            continue
+        if len(covered_structures) < max(len(structures) - may_lack, min(len(structures), 2)):
+            continue  # as with a `channel`, which is missing from the login
         if _is_constant_for_each_sender(rows):
             continue  # it is the sender's name or rank
         if is_named or (_could_be_kinds(path, distinct_values, len(rows), names) and not _is_count(rows)):
-            pairs = {(exchange.content.structure - time_paths, value) for exchange, value in rows}
+            pairs = {(timeless[exchange.content.structure], value) for exchange, value in rows}
             # Best is the field that most structures have; then one with a key such as `type`; then the one whose value
             # best predicts the structure; then the one with the fewest values.
             scores[path] = len(covered_structures), is_named, len(distinct_values) - len(pairs), -len(distinct_values)

@@ -218,7 +218,7 @@ class Meaning:
         # 4. Apply the corrections, and study the numbers that may be clocks.
         self._forms = chat.forms | self._server_protocol.forms
         self._correct(groups)
-        self._counters = Counters(list(self._sample.values()))
+        self._counters = Counters(self._sample.values())
 
     def snapshot(self) -> Meaning:
         """Return the present conclusions. They can be read in another thread while this object goes on learning."""
