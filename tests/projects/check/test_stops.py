@@ -6,7 +6,7 @@ import pytest
 from coreto.cli import main
 from coreto.projects.check.system.record import TapInput, encode_record
 from coreto.projects.check.system.report import judge
-from tests.projects.check.system.simulation import recorded
+from tests.projects.check.system.simulation import recorded, reported
 
 pytestmark = pytest.mark.processes
 
@@ -21,8 +21,7 @@ def with_exit(record, name, time):
 
 
 def test_kills_and_stops_by_the_checker_do_not_count_as_system_stops():
-    record = recorded("", part=2)
-    assert judge(record).stops == ()
+    assert reported("", part=2).stops == ()
 
 
 def test_exit_is_reported_with_its_last_lines_and_the_preceding_kill():

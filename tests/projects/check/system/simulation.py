@@ -9,9 +9,9 @@ import msgspec
 from coreto.projects.check.editions import Numbers, read_edition
 from coreto.projects.check.system.facts import Facts
 from coreto.projects.check.system.record import ProjectContainer, Record, Recording
-from coreto.projects.check.system.report import judge
 from coreto.projects.check.system.steps import SystemSteps
 from coreto.projects.compose.plan import VISITOR
+from tests.projects.check.system.measure.seeds import report_of
 from tests.projects.check.system.measure.world import overwritten
 from tests.projects.check.system.project import programs
 from tests.projects.check.system.results import results_by_rule
@@ -231,17 +231,26 @@ class World:
 
 
 @cache
-def recorded(habits="", edition="2026", part=None, servers=2):
-    """Return the record of a check of the small system."""
+def _checked(habits, edition, part, servers):
     world = World(habits.split(), small_edition(edition, part), servers)
     SystemSteps(world, world.recording, lambda _step: None).run()
     world.flush()
-    return world.recording.record
+    world.recording.finish()
+    return world.recording.record, report_of(world.recording)
 
 
-def not_ok(record):
+def recorded(habits="", edition="2026", part=None, servers=2):
+    """Return the record of a check of the small system."""
+    return _checked(habits, edition, part, servers)[0]
+
+
+def reported(habits="", edition="2026", part=None, servers=2):
+    """Return the report on that record. Unlike `judge`, this does not read its packets a second time."""
+    return _checked(habits, edition, part, servers)[1]
+
+
+def not_ok(report):
     """Return the result of each rule that is not `ok`."""
-    report = judge(record)
     for verdict in report.verdicts:
         print(verdict.rule, verdict.result, verdict.cause)
     return {rule: result for rule, result in results_by_rule(report).items() if result != "ok"}

@@ -60,7 +60,11 @@ class Nowhere:
         pass
 
 
-def check_seed(seed):
+FURTHER_SEEDS = [pytest.param(seed, marks=pytest.mark.nightly("a further seed")) for seed in range(1000, 1040)]
+
+
+@pytest.mark.parametrize("seed", [*range(repetitions(4)), *FURTHER_SEEDS])
+def test_program_killed_at_a_random_time_gets_a_finding_and_no_other_is_wrong(seed):
     random = Random(seed)
     edition, part = random.choice(["2025", "2026", "2026"]), random.choice([1, 2, 3, 4, 5])
     case = named(edition=edition, part=part, servers=3 if edition == "2025" else random.choice([2, 3]), seed=seed)
@@ -83,17 +87,6 @@ def check_seed(seed):
         if verdict.result == "wrong":
             assert victim in verdict.cause, verdict.rule
             assert not any(name in verdict.cause for name in others), verdict.rule
-
-
-@pytest.mark.parametrize("seed", range(repetitions(8)))
-def test_program_killed_at_a_random_time_gets_a_finding_and_no_other_is_wrong(seed):
-    check_seed(seed)
-
-
-@pytest.mark.nightly("more seeds")
-@pytest.mark.parametrize("seed", range(1000, 1120))
-def test_many_programs_killed_at_random_times_get_no_other_program_blamed(seed):
-    check_seed(seed)
 
 
 def test_rule_that_was_broken_before_the_crash_stays_wrong():

@@ -169,8 +169,9 @@ def test_student_correction_that_hides_a_failure_leaves_the_rule_undecided(is_in
             def stamped(self, op, **fields):
                 return {"op": op, **fields} if self.name == "bot-1" else super().stamped(op, **fields)
 
-    record, hidden = recording_of(planted(FirstBotHasNoTimestamp, 1)).record, Corrections(roles={"bot-1": "broker"})
-    assert results_by_rule(judge(record))["P10"] == "wrong"
+    recording = recording_of(planted(FirstBotHasNoTimestamp, 1))
+    record, hidden = recording.record, Corrections(roles={"bot-1": "broker"})
+    assert results_by_rule(report_of(recording))["P10"] == "wrong"
     report = (
         judge(msgspec.structs.replace(record, corrections=hidden)) if is_in_project else judge(record, group=hidden)
     )

@@ -36,9 +36,15 @@ def test_system_without_a_coordinator_fails_the_sync_election_and_announcement_r
     assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
 
 
-@pytest.mark.nightly("a further system that announces nobody; CI has one in test_system_rules.py")
-def test_replicated_copies_on_the_election_topic_are_not_announcements():
-    assert results_of(named("NoSecondElection", "OneTopic", part=5))["P29"] == "wrong"
+@pytest.mark.parametrize(
+    "case",
+    [
+        pytest.param(named("NoSecondElection", "OneTopic", part=5), id="replicated copies"),
+        pytest.param(case_of(254), id="heartbeats", marks=pytest.mark.nightly("a further kind of message")),
+    ],
+)
+def test_other_messages_during_an_outage_are_not_mistaken_for_announcements(case):
+    assert results_of(case)["P29"] == "wrong"
 
 
 def test_announcement_rule_is_skipped_while_the_reference_still_lists_the_dead_coordinator():
@@ -113,11 +119,6 @@ def test_early_heartbeats_do_not_make_up_for_a_long_silence():
     assert results_of(case_of(1122))["P26"] == "wrong"
 
 
-@pytest.mark.nightly("a further seed that announces nobody; CI has such a system in test_system_rules.py")
-def test_checker_does_not_mistake_heartbeats_for_announcements_while_a_server_is_down():
-    assert results_of(case_of(254))["P29"] == "wrong"
-
-
 def test_storage_rule_is_undecided_if_a_checker_request_crashed_the_server_before_it_saved():
     class DiesOfAList:
         class Server:
@@ -133,7 +134,6 @@ def test_storage_rule_is_undecided_if_a_checker_request_crashed_the_server_befor
     assert results_of(planted(DiesOfAList, 1))["P11"] == "not reached"
 
 
-@pytest.mark.nightly("a further late start; CI has servers that miss their first announcements")
 def test_checker_restarts_servers_that_missed_the_first_election_before_judging_failover():
     class WakesLate:
         class Server:

@@ -18,7 +18,7 @@ from coreto.projects.tap.corrections import Corrections
 from tests.projects.check.classes import HOSTILE
 from tests.projects.check.system.false_guesses import false_guesses
 from tests.projects.check.system.measure.seeds import planted, recording_of, report_of
-from tests.projects.check.system.misread import misread_class, misread_record
+from tests.projects.check.system.misread import misread_class, misread_record, misread_report
 from tests.support.repetitions import repetitions
 from tests.support.variants import marked, nightly_unless_repeated
 
@@ -75,12 +75,11 @@ def test_invalid_correction_gives_a_one_sentence_error_with_its_line(check, line
 
 
 def test_undecided_failover_verdict_shows_the_surviving_servers_messages_and_logs():
-    for verdict in (one for one in judge(misread_record()).verdicts if one.rule in ("P28", "P29")):
+    for verdict in (one for one in misread_report().verdicts if one.rule in ("P28", "P29")):
         assert verdict.cause.startswith(("server-2 ", "The coordinator, server-2, "))
         assert {one.sender for one in verdict.messages} == {line.split()[0] for line in verdict.lines} == {"server-1"}
 
 
-@pytest.mark.nightly("judges the record once more; CI has a correction of a student and of the teacher")
 def test_corrections_submitted_by_students_are_flagged_for_the_teacher():
     record = msgspec.structs.replace(misread_record(), corrections=Corrections(election_topic="chefe"))
     group = GroupResults("g1", system=judge(record))
@@ -90,7 +89,6 @@ def test_corrections_submitted_by_students_are_flagged_for_the_teacher():
     )
 
 
-@pytest.mark.nightly("judges the record twice more; CI has a correction of a student and of the teacher")
 def test_correction_that_changes_which_faults_to_inject_requires_a_new_run():
     record = msgspec.structs.replace(misread_record(), actions=misread_record().actions[:1])
     rows = {row.key: "announcement" if "topic" in row.key else row.meaning for row in guesses(judge(record))}
@@ -115,10 +113,14 @@ def test_teachers_correction_persists_and_keeps_older_decisions(tmp_path):
     assert "were not applied" in Gradebook(read_class(tmp_path), outputs).groups[0].notes[-1]
 
 
-@pytest.mark.nightly("judges the record several times; CI has a correction of the teacher that fits")
 @pytest.mark.parametrize(
     ("group", "row", "words"),
-    [("g1", "kinds/peer/clokc", "no such row"), ("gone", "kinds/peer/clock", "no system check for a group")],
+    [
+        ("g1", "kinds/peer/clokc", "no such row"),
+        pytest.param(
+            "gone", "kinds/peer/clock", "no system check for a group", marks=pytest.mark.nightly("a further mismatch")
+        ),
+    ],
 )
 def test_teacher_correction_that_matches_nothing_is_reported_until_it_is_removed(tmp_path, group, row, words):
     book = Gradebook(read_class(misread_class(tmp_path)), Outputs(folder=tmp_path, weights=read_weights(None)))

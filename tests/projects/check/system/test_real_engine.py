@@ -35,7 +35,7 @@ def test_project_using_json_fails_only_the_serialization_rule_also_when_rechecke
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.nightly("a second run in containers; CI shifts replies in the simulated engine")
+@pytest.mark.nightly("only a real engine's nftables can rewrite a reply, and it needs a project's image")
 def test_checker_can_shift_the_time_in_replies_on_an_already_open_connection(engine):
     recording = Recording(Record(edition=read_edition("2026")))
     with ProjectRun(engine, PROJECT, recording) as run, zmq.Context() as context, context.socket(zmq.REQ) as socket:

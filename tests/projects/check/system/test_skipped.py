@@ -6,7 +6,7 @@ import pytest
 from coreto.projects.check.system.report import judge
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.meaning.replies import error_in_text
-from tests.projects.check.system.measure.seeds import case_of, named, planted, recording_of
+from tests.projects.check.system.measure.seeds import case_of, named, planted, recording_of, report_of
 from tests.projects.check.system.measure.world import End
 from tests.projects.check.system.results import results_by_rule
 from tests.projects.check.system.verdicts import in_2025, verdicts_of
@@ -122,8 +122,8 @@ def sending(op, body_of):
 
 
 def test_publication_containing_only_a_server_name_counts_as_a_coordinator_announcement():
-    record = recording_of(planted(sending("announce", lambda message: message["coordinator"].encode()), 4)).record
-    report = judge(record)
+    recording = recording_of(planted(sending("announce", lambda message: message["coordinator"].encode()), 4))
+    record, report = recording.record, report_of(recording)
     assert [results_by_rule(report)[rule] for rule in ("P10", "P28", "P29", "P30")] == ["wrong", "ok", "ok", "ok"]
     (key,) = [row.key for row in report.reading if row.key.startswith("kinds/topic/")]
     # Version 0.10.0 had a row for each name, and a saved correction may refer to it.

@@ -12,7 +12,7 @@ from coreto.projects.check.reports.pages import group_page
 from coreto.projects.check.system.report import judge
 from coreto.projects.check.system.step_actions import SECONDS_MAX
 from tests.projects.check.system.results import results_by_rule
-from tests.projects.check.system.simulation import not_ok, recorded, small_edition
+from tests.projects.check.system.simulation import not_ok, recorded, reported, small_edition
 from tests.projects.check.system.verdicts import cut_short
 
 OLD = {"edition": "2025", "servers": 3}
@@ -38,7 +38,7 @@ further = pytest.mark.nightly(
     ],
 )
 def test_correct_system_follows_every_rule(habits, how):
-    assert not_ok(recorded(habits, **how)) == {}
+    assert not_ok(reported(habits, **how)) == {}
 
 
 @pytest.mark.parametrize(
@@ -92,13 +92,12 @@ def test_correct_system_follows_every_rule(habits, how):
     ],
 )
 def test_system_with_one_defect_breaks_that_rule_and_no_other(habits, how, rule):
-    results = not_ok(recorded(habits, **how))
+    results = not_ok(reported(habits, **how))
     assert [number for number, result in results.items() if result == "wrong"] == [rule]
 
 
-@further
 def test_delegating_elections_to_the_reference_fails_the_sync_election_and_announcement_rules():
-    results = not_ok(recorded("reference-elects", part=4, servers=3))
+    results = not_ok(reported("reference-elects", part=4, servers=3))
     assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
 
 
@@ -114,13 +113,12 @@ def test_delegating_elections_to_the_reference_fails_the_sync_election_and_annou
     ],
 )
 def test_unspecified_or_unobservable_behaviour_does_not_fail(habits, how, expected):
-    assert not_ok(recorded(habits, **how)) == expected
+    assert not_ok(reported(habits, **how)) == expected
 
 
-@further
 def test_clock_sync_that_starts_only_after_a_failover_is_seen_only_by_a_second_test():
     record = recorded("late-sync", part=4)
-    (verdict,) = (one for one in judge(record).verdicts if one.rule == "P27")
+    (verdict,) = (one for one in reported("late-sync", part=4).verdicts if one.rule == "P27")
     # After the final restart it asks nobody again, so the checker can't shift the time.
     assert (verdict.result, verdict.cause.partition(".")[0]) == ("no verdict", "Time requests: 4")
     first_try = msgspec.structs.replace(record, actions=record.actions[:2])
@@ -128,82 +126,80 @@ def test_clock_sync_that_starts_only_after_a_failover_is_seen_only_by_a_second_t
     assert (verdict.result, "only asked for the time after" in verdict.cause) == ("no verdict", True)
 
 
-@further
-def test_reference_that_echoes_the_clock_fails_both_lamport_rules():
-    assert not_ok(recorded("envelope reference-echoes-clock", **OLD, part=4)) == {"P22": "wrong", "P23": "wrong"}
-
-
-@further
-@pytest.mark.parametrize("habits", ["split-start", "split-start unheard"])
+@pytest.mark.parametrize("habits", ["split-start", pytest.param("split-start unheard", marks=further)])
 def test_missing_coordinator_announcement_at_startup_gets_a_remark_but_still_passes(habits):
-    record = recorded(habits, part=4)
-    assert not_ok(record) == {}
-    assert "No coordinator was active after startup" in " ".join(judge(record).remarks)
+    report = reported(habits, part=4)
+    assert not_ok(report) == {}
+    assert "No coordinator was active after startup" in " ".join(report.remarks)
 
 
-@further
 def test_failed_rejoin_is_graded_fragile_even_if_a_later_one_succeeds():
-    assert not_ok(recorded("split-start first-return-lost", part=4)) == {"P30": "fragile"}
+    assert not_ok(reported("split-start first-return-lost", part=4)) == {"P30": "fragile"}
 
 
 def test_server_that_loses_early_messages_but_stores_later_ones_is_graded_fragile():
-    assert not_ok(recorded("loses-early-marks", part=2)) == {"P20": "fragile"}
+    assert not_ok(reported("loses-early-marks", part=2)) == {"P20": "fragile"}
 
 
 def test_election_gets_no_verdict_if_no_server_can_announce_its_result():
-    results = not_ok(recorded("no-publisher", part=4))
+    results = not_ok(reported("no-publisher", part=4))
     assert (results["P14"], {results[rule] for rule in ("P28", "P29", "P30")}) == ("wrong", {"not reached"})
 
 
-@further
 def test_server_that_announces_itself_at_every_start_gets_no_credit_for_elections():
-    record = recorded("usurps no-catch-up", part=4)
-    assert sum(act.kind == "kill" for act in record.actions) == 2
-    results = not_ok(record)
+    assert sum(act.kind == "kill" for act in recorded("usurps no-catch-up", part=4).actions) == 2
+    results = not_ok(reported("usurps no-catch-up", part=4))
     assert [results[rule] for rule in ("P27", "P28", "P29", "P30")] == ["wrong", *["not reached"] * 3]
 
 
-@further
 def test_failed_clock_sync_verdict_lists_the_servers_that_claimed_to_be_coordinator():
-    record = recorded("usurps no-catch-up", part=4, servers=3)
-    verdict = next(one for one in judge(record).verdicts if one.rule == "P27")
+    verdict = next(one for one in reported("usurps no-catch-up", part=4, servers=3).verdicts if one.rule == "P27")
     assert verdict.result == "wrong"
     assert "announced itself as coordinator: s2, s3" in verdict.cause
 
 
-@further
 def test_slow_container_engine_only_leaves_open_the_step_that_it_had_no_time_for():
     record = recorded("no-catch-up busy-engine")
     assert record.disk_scans[-1].time - record.actions[0].time > SECONDS_MAX
-    assert not_ok(record) == not_ok(recorded("no-catch-up")) | {"P27": "no verdict"}
+    assert not_ok(reported("no-catch-up busy-engine")) == not_ok(reported("no-catch-up")) | {"P27": "no verdict"}
 
 
 def test_blocked_rule_points_to_its_root_cause_even_if_that_rule_has_a_higher_number():
-    verdicts = judge(recorded("envelope server-flat refuses-channel creates-nothing", **OLD, part=1)).verdicts
+    verdicts = reported("envelope server-flat refuses-channel creates-nothing", **OLD, part=1).verdicts
     assert [(one.result, one.needs) for one in verdicts if one.rule == "P6"] == [("not reached", ("P8",))]
 
 
+def test_saved_record_gets_the_same_report_as_the_running_check():
+    assert judge(recorded("")) == reported("")
+
+
 def test_report_shows_the_impact_of_a_partition():
-    _death, cut = judge(recorded("")).fault_costs
+    _death, cut = reported("").fault_costs
     accepted, lacking = map(int, re.findall(r"\b\d+\b", cut))
     assert cut.startswith("While cut off from the other servers, s1 still accepted")
     assert lacking == accepted > 0
 
 
 def test_group_report_declares_its_language_and_shows_the_impact_of_a_partition():
-    page = group_page(GroupResults("g1", system=judge(recorded(""))))
+    page = group_page(GroupResults("g1", system=reported("")))
     assert '<html lang="en">' in page
     assert "<h2>Beyond the assignment (not graded)</h2>" in page
     assert "While cut off from the other servers" in page
 
 
-def test_project_without_a_reference_fails_exactly_the_three_reference_rules():
-    results = not_ok(recorded("no-reference", part=3))
-    assert results == {"P24": "wrong", "P25": "wrong", "P26": "wrong"}
+@pytest.mark.parametrize(
+    ("habits", "how", "rules"),
+    [
+        ("no-reference", {"part": 3}, ("P24", "P25", "P26")),
+        pytest.param("envelope reference-echoes-clock", OLD | {"part": 4}, ("P22", "P23"), marks=further),
+    ],
+)
+def test_missing_or_echoing_reference_fails_exactly_the_rules_that_rest_on_it(habits, how, rules):
+    assert not_ok(reported(habits, **how)) == dict.fromkeys(rules, "wrong")
 
 
 def test_failed_verdict_includes_its_requirement_messages_and_time():
-    verdict = next(one for one in judge(recorded("bot-deaf-clock", part=3)).verdicts if one.result == "wrong")
+    verdict = next(one for one in reported("bot-deaf-clock", part=3).verdicts if one.result == "wrong")
     assert verdict.requirement.startswith("Assignment 2026, part 3: A program that receives a message")
     assert verdict.cause.endswith(("The same applies to b1.", "The same applies to b2."))
     reply, request, _other_reply, other_request = verdict.messages
@@ -221,7 +217,7 @@ def test_recording_can_be_regraded_for_an_earlier_assignment_part_but_not_a_late
 
 def test_missing_messages_prove_nothing_if_the_capture_is_incomplete():
     record = recorded("no-heartbeat", part=3)
-    assert results_by_rule(judge(record))["P26"] == "wrong"
+    assert results_by_rule(reported("no-heartbeat", part=3))["P26"] == "wrong"
     assert results_by_rule(judge(cut_short(record, 0.05)))["P26"] in ("no verdict", "not reached")
 
 
@@ -231,6 +227,6 @@ def test_project_written_for_another_years_assignment_gets_an_edition_hint():
 
 
 def test_publication_without_its_text_is_not_blamed_on_its_topic():
-    (verdict,) = (one for one in judge(recorded("misreads", part=2)).verdicts if one.rule == "P14")
+    (verdict,) = (one for one in reported("misreads", part=2).verdicts if one.rule == "P14")
     assert verdict.result == "wrong"
     assert "without their text" in verdict.cause

@@ -2,9 +2,8 @@
 
 import pytest
 
-from coreto.projects.check.system.report import judge
 from tests.projects.check.system.measure.seeds import planted, recording_of, report_of
-from tests.projects.check.system.simulation import recorded
+from tests.projects.check.system.simulation import reported
 
 
 def p27(report):
@@ -27,7 +26,7 @@ def p27(report):
     ],
 )
 def test_checker_tests_clock_sync_by_shifting_a_time_reply_without_affecting_other_rules(habits, result, words):
-    report = judge(recorded(habits, part=4))
+    report = reported(habits, part=4)
     assert (p27(report).result, words in p27(report).cause) == (result, True)
     assert {one.result for one in report.verdicts if one.rule != "P27"} == {"ok"}
 
@@ -43,7 +42,7 @@ def test_checker_can_shift_integer_timestamps_from_another_time_zone(disguises):
 
 
 def test_follower_that_corrects_its_clock_in_the_wrong_direction_is_wrong():
-    verdict = p27(judge(recorded("wrong-sign", part=4)))
+    verdict = p27(reported("wrong-sign", part=4))
     assert (verdict.result, "went back" in verdict.cause) == ("wrong", True)
 
 
