@@ -11,6 +11,8 @@ CLIPPING = Path(__file__).with_name("clipping.js")
 SCROLLING = ".sheet, .why, .chapters ol, .paper, .floor"
 """The boxes of the page whose contents have no limit."""
 OFFLINE = ("--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync")
+LESS_PAINT = {"device_scale_factor": 0.25}
+"""An option for a page of which no picture is taken: the same layout, with a sixteenth of the pixels."""
 WAIT_MS = 60_000
 """Maximum wait for a state of the page; long, because the machine may be busy."""
 

@@ -13,7 +13,7 @@ from coreto.launcher.admin.requests import ShowPage
 from coreto.launcher.config.addresses import Addresses
 from coreto.net.owner_secret import OwnerSecret
 from coreto.web.hosting.live_page import LivePage
-from tests.support.browser import WAIT_MS
+from tests.support.browser import LESS_PAINT, WAIT_MS
 from tests.support.pages import ShownCluster
 from tests.support.running import plan, running
 
@@ -155,7 +155,8 @@ def windows(browser):
         def open_window(address, size=PHONE, before="", **options):
             touch = {"has_touch": True, "is_mobile": True} if size == PHONE else {}
             viewport = {"width": size[0], "height": size[1]}
-            context = browser.new_context(**{"viewport": viewport, "locale": "en", **touch, **options})
+            paint = {} if os.environ.get(PICTURES) else LESS_PAINT
+            context = browser.new_context(**{"viewport": viewport, "locale": "en", **touch, **paint, **options})
             stack.callback(context.close)
             context.add_init_script(before)
             open_windows.append(Window(context.new_page()))

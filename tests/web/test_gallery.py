@@ -5,7 +5,7 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from tests.support.browser import serious_accessibility_problems
+from tests.support.browser import LESS_PAINT, serious_accessibility_problems
 from tests.support.gallery import (
     CLASSROOM,
     SCREENS,
@@ -19,6 +19,10 @@ from tests.support.gallery import (
 
 pytestmark = pytest.mark.timeout(300)
 FURTHER = pytest.mark.nightly("a further size or language; CI measures the classroom's")
+MEASURED = [
+    screen for screen in SCREENS if screen.language == "pt" or (screen.is_large and screen.width < CLASSROOM.width)
+]
+"""Portuguese has the longer texts, so English is measured only on the tightest screens."""
 ON_HEALTHY_LINES = """() => {
     const points = [...document.querySelectorAll(".line:not(.broken) .reach")].flatMap((path) =>
         Array.from({ length: 51 }, (_, step) =>
@@ -38,12 +42,12 @@ CHECK_WITH_A_BLANK_DISK = """() => {
     ("screen", "recording"),
     [
         pytest.param(screen, recording, marks=() if screen == CLASSROOM else FURTHER, id=f"{screen}-{recording}")
-        for screen in SCREENS
+        for screen in MEASURED
         for recording in recordings_for(screen)
     ],
 )
 def test_every_tab_fits_the_screen_in_every_situation(browser, screen, recording):
-    with replaying_tab(browser, screen, device_scale_factor=0.25) as page:  # the same layout, with less to paint
+    with replaying_tab(browser, screen, **LESS_PAINT) as page:
         found = {picture: problems(page) for picture in pictures(page, recording)}
     assert found
     assert not [f"{picture}: {texts}" for picture, texts in found.items() if texts]

@@ -3,9 +3,8 @@
 import re
 
 import msgspec
-import pytest
 
-from tests.support.browser import unreadable_texts
+from tests.support.browser import LESS_PAINT, unreadable_texts
 from tests.support.tabs import CHAT_SCRIPT, exported, go_to_end, press, scripted, tab
 
 NAMES = [f"lab-0{number}" for number in range(1, 6)]
@@ -23,12 +22,11 @@ def with_long_names(event):
     return msgspec.json.decode(re.sub(rb"\bs([1-5])\b", rb"lab-0\1", msgspec.json.encode(event)), type=type(event))
 
 
-@pytest.mark.nightly("further screens of a lab; CI measures those of the gallery")
 def test_long_names_and_messages_are_not_truncated_in_any_tab(browser, tmp_path):
     commands = (CHAT_SCRIPT, "clock s1 5", "run 6", "crash s5", "run 4", "publish bia geral a", "run 0.5")
     events = [with_long_names(event) for event in scripted(5, *commands)[0]]
     problems = set()
-    with tab(browser, exported(events, tmp_path), locale="pt-BR") as page:
+    with tab(browser, exported(events, tmp_path), locale="pt-BR", **LESS_PAINT) as page:
 
         def look():
             page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")

@@ -4,7 +4,7 @@ from contextlib import suppress
 
 from playwright.sync_api import TimeoutError as PlaywrightTimeoutError
 
-from tests.support.browser import WAIT_MS
+from tests.support.browser import LESS_PAINT, WAIT_MS
 from tests.support.classroom import PHONE, PROJECTOR
 from tests.support.random_users.model import MARKER, View
 from tests.support.waiting import wait_until
@@ -43,7 +43,9 @@ class Phone:
     def __init__(self, cluster, phones, browser):
         width, height = PROJECTOR if self.is_projected else PHONE
         touch = {} if self.is_projected else {"has_touch": True, "is_mobile": True}
-        self.context = browser.new_context(viewport={"width": width, "height": height}, locale="en", **touch)
+        self.context = browser.new_context(
+            viewport={"width": width, "height": height}, locale="en", **touch, **LESS_PAINT
+        )
         self.context.add_init_script(COUNT_REQUESTS)
         self.page = self.context.new_page()
         self.page.set_default_timeout(WAIT_MS)

@@ -198,7 +198,6 @@ def _survive_faults(cluster, prof, ana, bia):
     bia.hide(is_hidden=False)
 
 
-@pytest.mark.nightly("writes and scrolls through several pages of messages")
 def test_scrolling_back_reaches_the_first_message_and_keeps_a_bounded_window(room, window):
     cluster, phones = room
     with Client(cluster.broker) as client:
@@ -336,7 +335,6 @@ def test_phone_chat_collapses_long_messages_keeps_drafts_and_supports_the_back_b
     expect(page.locator(".chat-places")).to_be_visible()
 
 
-@pytest.mark.nightly("waits until the page gives its stream up")
 def test_phone_stops_showing_healthy_while_its_update_stream_is_silent(room, window):
     lose_network = """const real = fetch;
         globalThis.fetch = async (path, options) => {
@@ -345,9 +343,14 @@ def test_phone_stops_showing_healthy_while_its_update_stream_is_silent(room, win
             const transform = (part, stream) => globalThis.isLost || stream.enqueue(part);
             return path === "live" ? new Response(answer.body.pipeThrough(new TransformStream({ transform }))) : answer;
         };"""
-    page = window(room[1], before=lose_network).enter("sara").page
+    phone = window("about:blank", before=lose_network)
+    page = phone.page
+    page.clock.install()
+    page.goto(room[1])
+    phone.enter("sara")
     expect(page.locator(".pill")).to_have_text("Healthy")
     page.evaluate("globalThis.isLost = true")
+    page.clock.fast_forward(10_000)  # `SILENCE_MS` in link.js
     expect(page.locator(".pill.bad")).to_be_visible()
     page.evaluate("globalThis.isLost = false")
     expect(page.locator(".pill")).to_have_text("Healthy")

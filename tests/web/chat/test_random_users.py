@@ -8,7 +8,8 @@ from tests.support.random_users.steps import DEVICES, failure_report, steps_of
 from tests.support.repetitions import repetitions
 
 pytestmark = pytest.mark.timeout(1200)
-FRESH_SECONDS = 60
+UNMET = pytest.mark.nightly("a change must not fail because of a seed that it has never met")
+FRESH_SEEDS = [pytest.param(None, id=f"fresh {number}", marks=UNMET) for number in range(3)]
 PAST_FAILURES = [
     ("teacher", "choose @bia; draft; other_tab; send; choose @bia; send; reload; send"),
     ("teacher", "choose red; draft; delete red; choose @bia; other_tab; choose @bia; send"),
@@ -25,20 +26,12 @@ PAST_FAILURES = [
 ]
 
 
-@pytest.mark.parametrize("seed", range(repetitions(1)))
+@pytest.mark.parametrize("seed", [*range(repetitions(1)), *FRESH_SEEDS])
 @pytest.mark.parametrize("kind", DEVICES)
-def test_random_chat_actions_with_a_fixed_seed_violate_no_invariant(kind, seed, browser):
-    assert failure_report(kind, steps_of(seed), browser) == ""
+def test_random_chat_actions_violate_no_invariant(kind, seed, browser):
+    assert failure_report(kind, steps_of(time.time_ns() if seed is None else seed), browser) == ""
 
 
 @pytest.mark.parametrize(("kind", "steps"), PAST_FAILURES)
 def test_previously_failing_chat_action_sequences_violate_no_invariant(kind, steps, browser):
     assert failure_report(kind, steps.split("; "), browser, shrinks=False) == ""
-
-
-@pytest.mark.nightly("a change must not fail because of a seed that it has never met")
-@pytest.mark.parametrize("kind", DEVICES)
-def test_random_chat_actions_with_new_seeds_violate_no_invariant(kind, browser):
-    end = time.monotonic() + FRESH_SECONDS
-    while time.monotonic() < end:
-        assert failure_report(kind, steps_of(time.time_ns()), browser) == ""

@@ -1,6 +1,5 @@
 """An exported page in a real browser: its chapters, unusual journals, and use on every screen."""
 
-from itertools import product
 from urllib.parse import unquote
 
 import pytest
@@ -95,12 +94,15 @@ def check_readable(page, key):
     assert unreadable_texts(page) == [], key
 
 
-@pytest.mark.nightly("a further number of servers; the gallery has three and five")
-def test_nine_server_layout_cuts_off_no_text_on_a_projector_or_phone(browser, tmp_path):
+@pytest.mark.parametrize(
+    "viewport",
+    [PROJECTOR, pytest.param(PHONE, marks=pytest.mark.nightly("a further screen; CI has three servers on it"))],
+    ids=["projector", "phone"],
+)
+def test_nine_server_layout_cuts_off_no_text(browser, tmp_path, viewport):
     events = scripted(9, CHAT_SCRIPT, "clock s1 5", "run 6", "crash s9", "run 4")[0]
-    with tab(browser, exported(events, tmp_path), locale="pt-BR") as page:
-        for viewport, key in product((PROJECTOR, PHONE), "odec"):
-            page.set_viewport_size(viewport)
+    with tab(browser, exported(events, tmp_path), viewport=viewport, locale="pt-BR") as page:
+        for key in "odec":
             go_to_end(page)
             open_tab(page, key)
             check_readable(page, key)

@@ -115,7 +115,6 @@ def test_grading_page_rejects_a_wrong_key_a_foreign_origin_and_invalid_decisions
         assert status("/decide", ours) == 200
 
 
-@pytest.mark.nightly("a second journey of the teacher; CI has her decisions, and her corrections without a browser")
 def test_teacher_can_correct_a_misclassified_protobuf_message_with_one_click(browser, tmp_path):
     out = misread_class(tmp_path / "out")
     with closing(browser.new_page(viewport=LAPTOP)) as page, deciding(out) as address:

@@ -94,7 +94,7 @@ def test_table_of_messages_breaks_no_word_on_a_projector(findings_card):
     assert page.locator(".tap-kinds th").evaluate_all(count_lines) == [1, 1, 1, 1]
 
 
-@pytest.mark.nightly("a second tap in containers; CI taps in the terminal, and draws the pages of captures")
+@pytest.mark.nightly("the page injects faults only into containers: seven of them, an image build and a browser")
 def test_web_interface_can_inject_faults_into_a_student_project_and_be_exported(engine, browser, tmp_path):
     troubles = []
     with Tapping(shutil.copytree(PROJECT, tmp_path / "project"), tmp_path) as tap:

@@ -40,7 +40,7 @@ def test_lesson_and_its_challenge_can_be_finished_by_keyboard(name, browser):
     take_alone(browser, name, by_keyboard=True)
 
 
-@pytest.mark.nightly("a further way into a lesson, on a cluster of its own")
+@pytest.mark.nightly("the start screen needs an unused cluster, and resuming repeats a real kill and its election")
 def test_start_screen_offers_the_first_lesson_and_later_resumes_where_the_user_stopped(browser):
     first, second = LESSONS["first-chat"], LESSONS["failover"]
     with shown_cluster() as cluster, windows(browser) as window:

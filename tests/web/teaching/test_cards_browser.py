@@ -80,13 +80,12 @@ def test_plan_opens_at_the_current_card(browser):
         expect(heading).to_be_in_viewport()
 
 
-@pytest.mark.nightly("a variant of one card, on a cluster of its own")
 def test_chat_sorted_by_wall_clock_shows_an_earlier_message_after_many_backdated_ones(browser):
-    with taught_cluster() as (cluster, _address), Client(cluster.broker) as client, windows(browser) as window:
+    with taught_cluster(servers=1) as (cluster, _address), Client(cluster.broker) as client, windows(browser) as window:
         client.login("ana")
         client.create_channel("geral")
         client.publish("ana", "geral", "on time")
-        assert "error" not in cluster.run("/skew s1,s2,s3 -1h")
+        assert "error" not in cluster.run("/skew s1 -1h")
         indexes = [client.publish("ana", "geral", "an hour early")["index"] for _number in range(PAGE_MESSAGES + 1)]
         prof = window(cluster.address, PROJECTOR)
         page = prof.page

@@ -84,19 +84,22 @@ def test_learner_continues_at_the_challenge_after_a_restart_and_finishes_only_at
         expect(row).to_contain_text("✓ finished")
 
 
-@pytest.mark.nightly("a further way to continue, on a cluster of its own")
-def test_class_continues_after_a_restart_without_voting_on_the_earlier_cards(browser):
+@pytest.mark.parametrize(
+    ("name", "card"),
+    [("first-chat", 2), pytest.param("failover", 4, marks=pytest.mark.nightly("a further lesson, with elections"))],
+)
+def test_class_continues_after_a_restart_without_voting_on_the_earlier_cards(browser, name, card):
     with taught_cluster() as (cluster, address), windows(browser) as window:
-        ProgressFile(cluster.folder / FOLDER).note("failover", Position(4), is_finished=False, is_solved=False)
+        ProgressFile(cluster.folder / FOLDER).note(name, Position(card), is_finished=False, is_solved=False)
         prof, ana = open_lessons(window, cluster), window(address)
         ana.page.evaluate("""() => {
             const { onLine } = coreto.link;
             globalThis.rounds = new Set();
             coreto.link.onLine = (line) => (line.poll && rounds.add(line.poll.round.split(".")[1]), onLine(line));
         }""")
-        prof.page.get_by_text("Continue at card 5").click()
+        prof.page.get_by_text(f"Continue at card {card + 1}").click()
         expect(ana.page.locator(".poll-choice").first).to_be_visible(timeout=45_000)
-        assert ana.page.evaluate("[...rounds]") == ["4"]
+        assert ana.page.evaluate("[...rounds]") == [str(card)]
 
 
 def test_disk_that_the_first_message_slows_down_recovers_after_the_tab_closes(browser):

@@ -21,8 +21,12 @@ from tests.support.presenting import act, open_lessons, screen_address, start, w
 pytestmark = pytest.mark.timeout(1200)
 CONTROLS = (Path(__file__).parents[2] / "support/controls.js").read_text("utf-8")
 FURTHER = pytest.mark.nightly("every lesson in every look; CI visits the first one in the tightest")
-EVERY_LOOK = list(product((PROJECTOR, (1366, 768)), LANGUAGES, (True, False), (False, True)))
-"""The size of the window, the language, and whether `F` and Details are on."""
+EVERY_LOOK = [
+    *product([PROJECTOR], LANGUAGES, (True, False), (False, True)),
+    *product([(1366, 768)], ["pt"], [True], (False, True)),
+]
+"""The size of the window, the language, and whether `F` and Details are on. The larger window has only its
+tightest looks."""
 TIGHTEST_LOOKS = [(PROJECTOR, "pt", True, has_details) for has_details in (False, True)]
 PLANS = {lang: {plan.lesson.name: plan for plan in plans(documents(), lang)} for lang in LANGUAGES}
 NAMED_CONTROL = re.compile(r"(?<=\s)\*\*([^*]+)\*\*")

@@ -47,7 +47,6 @@ def as_notepad_saves(text):
     }
 
 
-@pytest.mark.nightly("a second lesson in the browser; CI takes a shipped one, and reads own lessons")
 def test_lesson_saved_in_notepad_can_be_uploaded_and_its_votes_exported_as_csv(browser):
     with taught_cluster() as (cluster, address), windows(browser) as window:
         prof = window(cluster.address, PROJECTOR)
@@ -95,7 +94,7 @@ def test_lesson_saved_in_notepad_can_be_uploaded_and_its_votes_exported_as_csv(b
     ]
 
 
-@pytest.mark.nightly("a further lesson of a teacher, on a cluster of its own")
+@pytest.mark.nightly("its cards wait out a real election, a restart, and the time limit of a check that fails")
 def test_lesson_card_with_an_unexpected_outcome_can_be_retried_or_skipped(browser):
     planted = documents()["en/lessons/failover.md"].replace(b"Answer B", b"Answer A").replace(b"{critical}  ", b"s4  ")
     planted = planted.replace(b"Why not A", b"Why not B")
@@ -143,7 +142,6 @@ def test_lesson_card_with_an_unexpected_outcome_can_be_retried_or_skipped(browse
         expect(surprise).to_contain_text("s4")
 
 
-@pytest.mark.nightly("a further lesson of a teacher, on a cluster of its own")
 def test_retrying_a_lesson_card_resets_skewed_clocks(browser):
     plan = "<!-- lesson format 2 -->\n# T\n### Jump\n```\n> /skew {servers} -9s\n```\n"
     plan += "```check\nstored\n```\n**Clocks.** So."

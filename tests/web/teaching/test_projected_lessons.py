@@ -9,6 +9,7 @@ from coreto.texts import LANGUAGES
 from coreto.web.teaching.card_state import CardState
 from coreto.web.teaching.classroom import Classroom
 from coreto.web.teaching.presentation import Presentation
+from tests.support.browser import LESS_PAINT
 from tests.support.gallery import CLASSROOM, SIZES, Screen, problems, replaying_tab, show, situations
 from tests.support.shipped_lessons import shipped_lessons
 
@@ -81,7 +82,7 @@ def test_projected_questions_show_all_choices_and_hide_the_cluster_health(
 ):
     choices = ".lesson-choice"
     clipped = {}
-    with replaying_tab(browser, screen, device_scale_factor=0.25) as page:
+    with replaying_tab(browser, screen, **LESS_PAINT) as page:
         for name, card in questions(page, tmp_path, has_phones=has_phones, lesson_count=lesson_count):
             assert page.locator(choices).count() == len(card.choices), name
             clipped[name] = page.evaluate(CLIPPED, f"{choices}, .lesson-card :is(h1, .lesson-advance)")
@@ -95,7 +96,7 @@ def test_projected_questions_show_all_choices_and_hide_the_cluster_health(
 
 @pytest.mark.parametrize(("key", "choice"), [("3", "3"), ("4", "4"), ("1", "3")])
 def test_digit_that_is_a_choice_picks_that_choice(browser, tmp_path, key, choice):
-    with replaying_tab(browser, CLASSROOM, device_scale_factor=0.25) as page:
+    with replaying_tab(browser, CLASSROOM, **LESS_PAINT) as page:
         next(situations(page, "three"))
         show_card(page, tmp_path, "first-chat", 2, has_phones=False)
         expect(page.locator(".lesson-choice:enabled span")).to_have_text(["3", "2", "4"])
@@ -156,7 +157,7 @@ deliver ana bia
 
 def test_own_lesson_shows_a_class_its_choices_code_and_terms(browser, tmp_path):
     versions = dict.fromkeys(LANGUAGES, read_plan("mine", OWN_LESSON).lesson)
-    with replaying_tab(browser, TIGHTEST, device_scale_factor=0.25) as page:
+    with replaying_tab(browser, TIGHTEST, **LESS_PAINT) as page:
         next(situations(page, "three"))
         show_own_card(page, tmp_path, versions, 0, has_phones=True)
         assert page.evaluate(CLIPPED, ".lesson-choice, .lesson-card h1, .lesson-invitation > b") == []

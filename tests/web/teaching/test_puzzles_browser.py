@@ -13,6 +13,7 @@ from tests.support.tabs import press, tab
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.timeout(400)
+PROGRESS = "lessons/progress.json"
 
 
 @pytest.fixture(scope="module")
@@ -21,13 +22,21 @@ def shown():
         yield cluster
 
 
-@pytest.mark.nightly("every puzzle twice; CI plays one")
-def test_each_puzzle_is_solved_by_mouse_and_by_keys_and_is_remembered(browser, shown):
+@pytest.fixture(autouse=True)
+def _nothing_solved(shown):
+    (shown.folder / PROGRESS).unlink(missing_ok=True)
+
+
+@pytest.mark.parametrize(
+    "first", [-1, pytest.param(0, marks=pytest.mark.nightly("the further puzzles"))], ids=["the last", "all"]
+)
+def test_each_puzzle_is_solved_by_mouse_and_by_keys_and_is_remembered(browser, shown, first):
+    chosen = list(puzzles().values())[first:]
     with tab(browser, shown.address, reduced_motion="reduce") as page:
         commands = []
         page.on("request", lambda request: request.url.endswith("/run") and commands.append(request.post_data))
-        open_puzzle(page, "pizza-twice")
-        for puzzle in puzzles().values():
+        open_puzzle(page, chosen[0].name)
+        for puzzle in chosen:
             expect(page.locator("#puzzle-title")).to_have_text(puzzle.title.en)
             make_moves(page, puzzle.solution)
             expect(page.locator(".puzzle-won")).to_contain_text("“pizza”")
@@ -39,15 +48,15 @@ def test_each_puzzle_is_solved_by_mouse_and_by_keys_and_is_remembered(browser, s
             expect(page.locator(".puzzle-code mark")).to_have_text(code.lines[code.marked])
             press(page, "n")
         assert not [line for line in commands if "/kill" in line], "the key 1 has reached the real cluster"
-        file = shown.folder / "lessons/progress.json"
-        wait_until(lambda: len(json.loads(file.read_bytes())["solved"]) == len(puzzles()), "all are stored")
+        file = shown.folder / PROGRESS
+        wait_until(file.exists, "the first is stored")
+        wait_until(lambda: len(json.loads(file.read_bytes())["solved"]) == len(chosen), "all are stored")
         page.reload()
         page.wait_for_selector(".health.ok", state="attached")
         press(page, "g")
-        expect(page.locator(".all .is-solved")).to_have_count(len(puzzles()))
+        expect(page.locator(".all .is-solved")).to_have_count(len(chosen))
 
 
-@pytest.mark.nightly("a second game; CI makes moves in a puzzle, and reloads a socket challenge")
 def test_puzzle_keeps_its_state_across_undo_reload_and_language_change(browser, shown):
     puzzle = puzzles()["pizza-twice"]
     with tab(browser, shown.address) as page:
@@ -98,7 +107,6 @@ def test_key_press_renders_immediately_while_cluster_updates_wait_for_a_frame(br
         assert page.get_attribute(".puzzle-play", "data-moves") == "0"
 
 
-@pytest.mark.nightly("a further puzzle, on a further screen")
 def test_solved_puzzle_fits_a_phone_and_can_be_replayed_with_the_safety_rule_enabled(browser, shown):
     puzzle = puzzles()["pizza-twice"]
     with tab(browser, shown.address, reduced_motion="reduce") as page:

@@ -10,10 +10,7 @@ from tests.support.lone_learner import LoneLearner
 from tests.support.pages import shown_cluster
 from tests.support.random_learner import learn_at_random
 
-pytestmark = [
-    pytest.mark.timeout(600),
-    pytest.mark.nightly("CI runs the random learner on the lesson player, without a browser"),
-]
+pytestmark = pytest.mark.timeout(600)
 SEED = 5
 REFUSAL = """<!-- lesson format 3 -->
 # No majority
@@ -41,11 +38,13 @@ def cluster():
         yield running
 
 
+@pytest.mark.nightly("however few her moves, she then takes a lesson to its end, through real faults and their repair")
 def test_random_clicks_through_lessons_cause_no_errors(browser, cluster):
     moves, problems = learn_at_random(browser, cluster, SEED)
     assert problems == [], moves
 
 
+@pytest.mark.nightly("waits for a real cluster to lose its majority, refuse a message, and recover")
 def test_lesson_opens_from_a_url_and_its_challenge_can_be_solved_from_a_terminal(browser, cluster):
     (cluster.folder / "lessons").mkdir(exist_ok=True)
     (cluster.folder / "lessons/refusal.md").write_text(REFUSAL, "utf-8")

@@ -134,7 +134,6 @@ def test_drawing_a_line_across_the_network_diagram_creates_a_partition(page):
     expect(page.locator(".about")).to_be_visible()
 
 
-@pytest.mark.nightly("a second lesson in the browser; CI takes one to its end")
 def test_raft_figure_8_can_be_played_with_the_commit_rule_on_or_off(page):
     press(page, "g")
     page.click("[data-lesson=two-coordinators] summary")
@@ -162,7 +161,7 @@ def test_raft_figure_8_can_be_played_with_the_commit_rule_on_or_off(page):
     expect(page.locator(".mode")).to_have_text("Ao vivo")
 
 
-@pytest.mark.nightly("a second cluster; CI plays a scenario on the page without a browser")
+@pytest.mark.nightly("a scenario runs in real time, on a second cluster; CI plays one without a browser")
 def test_scenario_plays_on_its_own_cluster_with_questions_and_a_verdict(page):
     press(page, "g")
     page.click("[data-lesson=failover] summary")
