@@ -40,7 +40,7 @@ def test_exercise_is_graded_and_a_late_submission_updates_the_table(run, room):
     assert guards == []
 
 
-@pytest.mark.nightly("checks three servers; CI checks a small class in tests/projects")
+@pytest.mark.nightly("the command has no shorter timeouts: it checks three real servers against every rule of a part")
 def test_servers_are_graded_from_a_zip_and_a_corrected_one_gets_its_point(run, room):
     require_enclosure()
     home = room.first.home

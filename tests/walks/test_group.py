@@ -43,7 +43,9 @@ def test_tap_names_the_programs_of_a_capture_and_finds_nothing_wrong(run, room):
     ]
 
 
-@pytest.mark.nightly("the checker waits for the client's timeouts")
+@pytest.mark.nightly(
+    "the tutorial's command waits out the client's real timeouts; CI checks that client with shorter ones"
+)
 def test_starter_client_passes_its_check(run, room):
     require_enclosure()
     copy_starters(room.first, "client.py")

@@ -2,8 +2,6 @@
 
 import json
 
-import pytest
-
 from tests.projects.check.students import require_enclosure
 from tests.support.first_server import BROKER, CHAT, CHECK, CODE, SERVER
 from tests.walks.steps import (
@@ -68,7 +66,6 @@ def test_program_keeps_its_name_when_its_author_logs_in_later(run, room):
     ]
 
 
-@pytest.mark.nightly("the same lab in the other order")
 def test_student_opens_her_protected_name_for_her_program(run, room):
     prof, command, _link = open_lab(run)
     bia = join_lab(run, command, room.student)

@@ -55,7 +55,6 @@ def test_tutorial_keeps_every_message_through_its_faults_and_a_restart(run):
     assert (first, leave(ana)) == ([ASKS_NAME], [])
 
 
-@pytest.mark.nightly("a further cluster; CI has a second prompt in the lab")
 def test_second_terminal_joins_the_same_cluster(run):
     ana, _address = start_coreto(run)
     log_in_first(ana, "ana")
@@ -102,7 +101,7 @@ def test_exercise_fails_as_given_and_is_solved_after_the_fix(run, room):
     assert guards == []
 
 
-@pytest.mark.nightly("a whole lesson; CI takes another one in tests/web")
+@pytest.mark.nightly("a walk can't skip cards: a whole lesson and its challenge, in a browser beside a terminal")
 def test_first_lesson_from_the_welcome_screen(run, browse):
     prompt, address = start_coreto(run)
     log_in_first(prompt, "ana")

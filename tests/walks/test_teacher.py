@@ -63,7 +63,7 @@ def test_class_chats_from_a_terminal_and_a_phone_and_the_teacher_hides_a_message
     ]
 
 
-@pytest.mark.nightly("three browsers; CI has the votes in tests/web")
+@pytest.mark.nightly("a walk of a class needs a cluster and three browsers, each on a machine of its own")
 def test_phones_vote_in_a_lesson_and_the_teacher_saves_the_votes(run, browse, room):
     prompt, address = start_coreto(run)
     prof = browse(address, PROJECTOR)

@@ -46,7 +46,7 @@ def column(rows, key):
     return [row[key] for row in rows]
 
 
-@pytest.mark.nightly("builds Coreto's image; CI kills and cuts a small project")
+@pytest.mark.nightly("builds Coreto's image, and waits for two real elections in eight containers")
 def test_tapped_coreto_cluster_survives_a_server_kill_and_a_network_cut(engine, tmp_path):
     """This builds and starts `build/compose.yaml`."""
     folder = tmp_path / "coreto"
@@ -154,7 +154,7 @@ def test_tap_removes_its_containers_on_ctrl_c_or_when_the_terminal_closes(engine
     assert (left_behind(engine, started), tap.runs()) == ([], [])
 
 
-@pytest.mark.nightly("starts three taps; CI sees that a stopped one leaves nothing")
+@pytest.mark.nightly("needs three taps in containers: a live one, a killed one, and the one that cleans up")
 def test_tap_removes_containers_left_by_a_killed_run_but_not_those_of_a_live_run(engine, tmp_path):
     folder = project(tmp_path)
     with Tapping(folder, tmp_path, "--no-page") as living:
@@ -173,7 +173,6 @@ def test_tap_removes_containers_left_by_a_killed_run_but_not_those_of_a_live_run
     assert left_behind(engine, alive) == []
 
 
-@pytest.mark.nightly("CI has the refusals and a failing build without the command, in tests/projects/compose")
 def test_tap_explains_forbidden_compose_options_and_failed_image_builds(engine, tmp_path):
     folder = project(tmp_path, "services: {web: {build: ., privileged: true, pid: host}}")
     done = run("tap", folder, "--lang", "en")

@@ -146,6 +146,31 @@ MISTAKES = (
 )  # fmt: skip
 IN_CI = ("field-name", "no-timestamp", "never-loaded", "no-loop", "clock-is-received", "req-binds", "rank-as-text")
 
+PEER_REPLY = '{"status": "OK", "coordinator": coordinator'
+CLIENT = (STARTERS / "client.py").read_text("utf-8")
+MIXED_CLIENT = """
+import sys, threading, time, msgpack, zmq
+user, channel = sys.argv[1:]
+req = zmq.Context.instance().socket(zmq.REQ); req.connect("tcp://localhost:5555")
+def ask(service, **data):
+    req.send_json(dict(service=service, data=dict(data, user=user, timestamp=time.time()))); req.recv()
+def listen():
+    sub = zmq.Context.instance().socket(zmq.SUB); sub.connect("tcp://localhost:5558")
+    sub.subscribe(user); sub.subscribe(channel)
+    while message := msgpack.unpackb(sub.recv_multipart()[1]): print({})
+threading.Thread(target=listen, daemon=True).start()
+ask("login"); time.sleep(0.3)
+for line in sys.stdin: ask("publish", channel=channel, message=line.strip())
+"""
+"""In part 2, a client may ask in JSON and read MessagePack."""
+HARMLESS = (
+    Mistake("time-in-every-peer-reply", "S8", 4, PEER_REPLY, PEER_REPLY + ', "time": time.time()', "", ""),
+    Mistake(
+        "json-and-messagepack", "C10", 2, CLIENT, MIXED_CLIENT.format("message['user'], message['message']"), "", ""
+    ),
+    Mistake("prints-the-whole-map", "C10", 2, CLIENT, MIXED_CLIENT.format("message"), "", ""),
+)
+
 
 @pytest.fixture(scope="module")
 def checks(request):
@@ -163,37 +188,12 @@ def test_report_names_a_beginners_mistake_and_gives_advice_only_for_it(checks, c
     assert [rule["help"] for rule in report_data(report)["rules"]] == [case.fix]
 
 
-@pytest.mark.nightly("starts two copies of a server")
-def test_time_in_every_reply_between_servers_is_not_a_mistake():
-    require_enclosure()
-    old = '{"status": "OK", "coordinator": coordinator'
-    report = Mistake("time-everywhere", "S8", 4, old, old + ', "time": time.time()', "", "").check()
-    assert [verdict.result for verdict in report.verdicts] == ["ok"]
+@pytest.mark.parametrize("case", marked(HARMLESS, FURTHER, but=["json-and-messagepack"]), ids=str)
+def test_unusual_but_harmless_edit_is_not_a_mistake(checks, case):
+    assert [verdict.result for verdict in checks[str(case)].result().verdicts] == ["ok"]
 
 
-@FURTHER
-@pytest.mark.parametrize("listener", ["print(message['user'], message['message'])", "print(message)"])
-def test_client_of_part_2_may_ask_in_json_and_read_messagepack(listener):
-    require_enclosure()
-    program = f"""
-import sys, threading, time, msgpack, zmq
-user, channel = sys.argv[1:]
-req = zmq.Context.instance().socket(zmq.REQ); req.connect("tcp://localhost:5555")
-def ask(service, **data):
-    req.send_json(dict(service=service, data=dict(data, user=user, timestamp=time.time()))); req.recv()
-def listen():
-    sub = zmq.Context.instance().socket(zmq.SUB); sub.connect("tcp://localhost:5558")
-    sub.subscribe(user); sub.subscribe(channel)
-    while message := msgpack.unpackb(sub.recv_multipart()[1]): {listener}
-threading.Thread(target=listen, daemon=True).start()
-ask("login"); time.sleep(0.3)
-for line in sys.stdin: ask("publish", channel=channel, message=line.strip())
-"""
-    report = Mistake("mixed", "C10", 2, (STARTERS / "client.py").read_text("utf-8"), program, "", "").check()
-    assert [verdict.result for verdict in report.verdicts] == ["ok"]
-
-
-@pytest.mark.nightly("waits for a bot's longest pause")
+@pytest.mark.nightly("waits out a bot's longest pause, which is the time that it measures")
 def test_client_that_hangs_after_several_requests_is_not_awaited_in_full_in_every_dialect():
     require_enclosure()
     report = Mistake("hangs", "C17", 2, "    topics = {", "    time.sleep(999)\n    topics = {", "", "").check()

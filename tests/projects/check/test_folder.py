@@ -14,8 +14,9 @@ from coreto.projects.check.reports.tables import folder_lines
 from coreto.projects.check.system.engine_run import SystemSetup
 from coreto.projects.check.system.report import judge
 from tests.projects.check.specimens import PATIENCE, WORDS, source
+from tests.projects.check.students import require_enclosure
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.namespaces, pytest.mark.timeout(900)]
 
 OUTSIDE = "written-by-a-submission"
 GOOD = source("client", "Good")
@@ -44,11 +45,12 @@ NOTES = {
     "11-build": "failed to build",
     "12-empty": "neither a compose file nor a check.toml",
 }
+QUICK = ("09-writes", "11-build", "12-empty")
 
 
-@pytest.fixture
-def submissions(tmp_path):
-    for group, programs in GROUPS.items():
+def submissions_of(names, tmp_path):
+    for group in names:
+        programs = GROUPS[group]
         place = tmp_path / "submissions" / group
         place.mkdir(parents=True)
         lines = []
@@ -63,8 +65,16 @@ def submissions(tmp_path):
     return tmp_path / "submissions"
 
 
-@pytest.mark.nightly("checks twelve groups for two minutes; test_submissions.py has a small class")
-def test_each_group_gets_its_own_results_and_writes_no_files_outside_its_folder(submissions):
+@pytest.mark.parametrize(
+    "names",
+    [
+        pytest.param(QUICK, id="three groups"),
+        pytest.param(GROUPS, id="twelve groups", marks=pytest.mark.nightly("the further groups take two minutes")),
+    ],
+)
+def test_each_group_gets_its_own_results_and_writes_no_files_outside_its_folder(names, tmp_path):
+    require_enclosure()
+    submissions = submissions_of(names, tmp_path)
     plan = ClassPlan(
         job=CheckJob("client", Recipe(()), timeout_factor=PATIENCE), setup=SystemSetup(edition=read_edition("2025"))
     )
@@ -74,9 +84,8 @@ def test_each_group_gets_its_own_results_and_writes_no_files_outside_its_folder(
     wrong = {
         name: {rule for rule, what in group.results().items() if what == "wrong"} for name, group in groups.items()
     }
-    assert {name: rules for name, rules in wrong.items() if rules} == WRONG
-    assert {
-        name: "; ".join(groups[name].notes) for name in NOTES if NOTES[name] not in "; ".join(groups[name].notes)
-    } == {}
+    assert wrong == {name: WRONG.get(name, set()) for name in names}
+    notes = {name: "; ".join(groups[name].notes) for name in names}
+    assert {name: text for name, text in notes.items() if NOTES.get(name, "") not in text} == {}
     assert set(groups["09-writes"].results().values()) == {"ok"}
     assert not (Path.home() / OUTSIDE).exists()

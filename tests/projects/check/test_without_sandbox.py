@@ -7,12 +7,13 @@ import pytest
 from coreto.projects.check.programs import runner
 from coreto.projects.check.programs.report import CheckJob, Recipe
 from tests.projects.check.specimens import PATIENCE, STARTERS, WORDS
-from tests.projects.check.students import FURTHER, story
+from tests.projects.check.students import story
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(300), FURTHER]
+pytestmark = [pytest.mark.processes, pytest.mark.timeout(300)]
 ELECTION_REQUEST = 'ask(address, "election")'
 
 
+@pytest.mark.nightly("waits until real servers miss their dead coordinator, and elect another")
 @pytest.mark.parametrize(("call", "result"), [(ELECTION_REQUEST, "ok"), ("pass", "no verdict")])
 def test_election_is_ok_only_if_a_request_passes_between_the_copies(call, result, tmp_path, monkeypatch):
     monkeypatch.setattr(runner, "enclosing_command", list)

@@ -18,7 +18,7 @@ def test_diff_in_the_project_guide_matches_the_example_server(language):
     assert line in (DOCS / "example/server.py").read_text("utf-8").splitlines()
 
 
-@pytest.mark.nightly("a second check in containers; CI runs that of test_real_engine.py")
+@pytest.mark.nightly("builds the guide's project, and checks it in containers with the guide's real waits")
 @pytest.mark.timeout(900)
 def test_checking_the_example_project_gives_the_failure_described_in_the_guide(engine, tmp_path):
     words = ["check", "system", str(DOCS / "example"), "--part", "2", "--json", "--lang", "en"]

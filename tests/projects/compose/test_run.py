@@ -232,7 +232,6 @@ def test_container_that_is_created_during_the_removal_is_removed_too(engine, tmp
     assert (late, left_behind(engine, space.name)) == ([], [])
 
 
-@pytest.mark.nightly("a further project in containers; CI has one that runs and one that fails to build")
 def test_container_that_fails_to_start_leaves_the_others_running_until_the_time_limit(engine, tmp_path):
     services = """
     good: {image: "python:3.11-slim", command: sleep 600}
@@ -269,7 +268,7 @@ time.sleep(600)
 """
 
 
-@pytest.mark.nightly("a further project in containers; CI injects faults into one")
+@pytest.mark.nightly("only real containers lose packets, and a full disk ends the run, so it can't share CI's")
 def test_compose_run_injects_packet_loss_accurately_and_stops_when_the_disk_fills(engine, tmp_path, monkeypatch):
     true_time, seen, events = time.time, Seen(), []
     monkeypatch.setattr(time, "time", lambda: true_time() + 86_400)
