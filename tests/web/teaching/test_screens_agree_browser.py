@@ -89,15 +89,15 @@ def make_move(move, page):
 
 
 FIXED_MOVES = "start vote skip vote next back next next reload close continue next next next back close continue"
-SEEDS = [pytest.param(seed, marks=pytest.mark.nightly("further seeds")) for seed in range(2, 2 + repetitions(4))]
+SEEDS = [pytest.param(seed, marks=pytest.mark.nightly("random moves")) for seed in range(1, 1 + repetitions(3))]
 
 
-@pytest.mark.parametrize("seed", [None, 1, *SEEDS])
+@pytest.mark.parametrize("seed", [None, *SEEDS])
 def test_screens_and_phone_agree_after_each_random_move_of_the_teacher(classroom, seed):
     page, screen, phone, _cluster = classroom
     rng = random.Random(seed or 0)
     choices = ["next"] * 5 + ["back", "back", "skip", "skip", "reload", "close"] + ["vote"] * 4
-    moves = FIXED_MOVES.split() if seed is None else rng.choices(choices, k=25 if seed == 1 else 80)
+    moves = FIXED_MOVES.split() if seed is None else rng.choices(choices, k=80)
     votes = {}
     for count, move in enumerate(moves, 1):
         if move != "vote":

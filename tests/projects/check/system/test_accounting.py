@@ -11,6 +11,7 @@ from tests.projects.check.system.measure.seeds import case_of, named, planted, r
 from tests.projects.check.system.results import results_by_rule
 from tests.projects.check.system.verdicts import cut_short, verdicts_of
 from tests.support.repetitions import repetitions
+from tests.support.variants import marked, nightly_unless_repeated
 
 TRACEBACK = "JSONDecodeError: Extra data"
 
@@ -188,7 +189,9 @@ def test_project_whose_topics_end_in_a_terminator_passes_every_rule():
     assert {verdict.result for verdict in verdicts_of(planted(TopicTerminator, 5)).values()} == {"ok"}
 
 
-@pytest.mark.parametrize("seed", range(4, 4 + 4 * repetitions(3), 4))
+@pytest.mark.parametrize(
+    "seed", marked(range(4, 4 + 4 * repetitions(3), 4), nightly_unless_repeated("a further seed"), but=["4"])
+)
 def test_correct_project_never_fails_wherever_its_recording_ends(seed):
     case = case_of(seed)
     assert case.removal is None

@@ -169,8 +169,20 @@ def coming_back(victim, seconds, down_seconds=1.0, *, bots_wait=False):
     return Variation(ComesBack)
 
 
-@pytest.mark.parametrize("victim", ["broker", "proxy", "reference"])
-@pytest.mark.parametrize(("defect", "rule"), [("RareHeartbeat", "P26"), ("PublishesNothing", "P14")])
+FURTHER_PAIR = pytest.mark.nightly("a further pair; CI has each program and each defect")
+
+
+@pytest.mark.parametrize(
+    ("victim", "defect", "rule"),
+    [
+        ("broker", "RareHeartbeat", "P26"),
+        pytest.param("broker", "PublishesNothing", "P14", marks=FURTHER_PAIR),
+        pytest.param("proxy", "RareHeartbeat", "P26", marks=FURTHER_PAIR),
+        ("proxy", "PublishesNothing", "P14"),
+        ("reference", "RareHeartbeat", "P26"),
+        pytest.param("reference", "PublishesNothing", "P14", marks=FURTHER_PAIR),
+    ],
+)
 def test_other_program_that_came_back_from_a_crash_excuses_no_unrelated_defect(victim, defect, rule):
     way = "late" if defect == "PublishesNothing" else "all"
     verdicts = verdicts_of(named(defect, way=way, part=3)._replace(disguises=(coming_back(victim, 4),)))
@@ -184,7 +196,7 @@ def test_what_was_lost_during_a_restart_is_not_wrong(victim, part):
     assert "wrong" not in {verdict.result for verdict in verdicts.values()}
 
 
-@pytest.mark.parametrize("seconds", [6, 15])
+@pytest.mark.parametrize("seconds", [6, pytest.param(15, marks=pytest.mark.nightly("a further moment"))])
 def test_bursts_that_a_brokers_restart_cut_short_are_not_wrong(seconds):
     verdicts = verdicts_of(named()._replace(disguises=(coming_back("broker", seconds, 10),)))
     assert "wrong" not in {verdict.result for verdict in verdicts.values()}

@@ -77,7 +77,13 @@ def test_clock_rules_are_left_undecided_if_the_clock_field_is_ambiguous():
         ("OpensForWriting", {"way": "one", "seed": 5}, "P11", "wrong"),  # not the server that is killed
         ("ListenerHasNoClock", {"way": "one"}, "P23", "wrong"),
         ("RemembersBeingCoordinator CoordinatorAverages", {}, "P30", "no verdict"),
-        ("RemembersBeingCoordinator CoordinatorAverages", {"servers": 3}, "P30", "no verdict"),
+        pytest.param(
+            "RemembersBeingCoordinator CoordinatorAverages",
+            {"servers": 3},
+            "P30",
+            "no verdict",
+            marks=pytest.mark.nightly("a further number of servers"),
+        ),
         ("ServerPrintsOnlyArrivals", {"way": "one", "part": 2}, "P34", "wrong"),
         ("PrintsInBoxes", {"part": 2}, "P34", "ok"),
     ],
