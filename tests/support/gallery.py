@@ -11,10 +11,9 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from coreto.web.server.bundle import bundle
 from coreto.web.server.static_files import text_of
 from tests.support.browser import unreadable_texts
-from tests.support.tabs import tab
+from tests.support.tabs import bundled_once, tab
 
 RECORDINGS = Path(__file__).parents[1] / "web/gallery"
 NAMES = ("three", "five", "lab", "alone", "class")
@@ -69,7 +68,7 @@ def recordings_for(screen):
 def _serve(route):
     name = urlsplit(route.request.url).path.removeprefix("/").removeprefix("files/") or "index.html"
     types = {".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
-    body = bundle(name) if name.startswith("main.") else text_of(name)
+    body = bundled_once(name) if name.startswith("main.") else text_of(name)
     route.fulfill(body=body + WIDE_FONT * name.endswith(".css"), content_type=types[Path(name).suffix])
 
 

@@ -2,11 +2,14 @@
 
 import re
 from contextlib import contextmanager
+from functools import cache
+from unittest import mock
 
 from coreto.journal.events import CoordinatorNamed, HostSeen, Received, RoleEnded, Sent
 from coreto.journal.traffic_events import Reading
 from coreto.simulator.scripts.script import Run, parse
-from coreto.web.hosting.journal_page import write_page
+from coreto.web.hosting import journal_page
+from coreto.web.server.bundle import bundle
 from tests.support.browser import WAIT_MS
 from tests.support.journals import BEGUN
 
@@ -33,6 +36,8 @@ message ana bia vou
 run 0.2
 """
 """Three people write, so that some of their events are concurrent."""
+bundled_once = cache(bundle)
+"""Minifying the page's script takes a third of a second."""
 
 
 def scripted(servers, *commands):
@@ -93,7 +98,8 @@ def tab(browser, address, **options):
 def exported(events, folder, title=""):
     """Write the page of a journal, and return its address."""
     file = folder / "run.html"
-    file.write_text(write_page(events, title), "utf-8")
+    with mock.patch.object(journal_page, "bundle", bundled_once):
+        file.write_text(journal_page.write_page(events, title), "utf-8")
     return file.as_uri()
 
 

@@ -35,12 +35,19 @@ PHONE = """() => {
 
 
 @pytest.fixture
-def classroom(browser):
-    """The teacher's page with `PLAN` added, a second screen, a phone, and the cluster."""
+def room(browser):
+    """The teacher's page, the cluster, and functions that open a second screen and a phone."""
     with taught_cluster() as (cluster, address), windows(browser) as window:
         page = open_lessons(window, cluster).page
-        add_lesson(page, PLAN)
-        yield page, window(screen_address(cluster), PROJECTOR).page, window(address).page, cluster
+        yield page, cluster, lambda: window(screen_address(cluster), PROJECTOR).page, lambda: window(address).page
+
+
+@pytest.fixture
+def classroom(room):
+    """The teacher's page with `PLAN` added, a second screen, and a phone."""
+    page, _cluster, open_screen, open_phone = room
+    add_lesson(page, PLAN)
+    return page, open_screen(), open_phone()
 
 
 def disagreement(page, screen, phone, votes):
@@ -94,7 +101,7 @@ SEEDS = [pytest.param(seed, marks=pytest.mark.nightly("random moves")) for seed 
 
 @pytest.mark.parametrize("seed", [None, *SEEDS])
 def test_screens_and_phone_agree_after_each_random_move_of_the_teacher(classroom, seed):
-    page, screen, phone, _cluster = classroom
+    page, screen, phone = classroom
     rng = random.Random(seed or 0)
     choices = ["next"] * 5 + ["back", "back", "skip", "skip", "reload", "close"] + ["vote"] * 4
     moves = FIXED_MOVES.split() if seed is None else rng.choices(choices, k=80)
@@ -110,7 +117,7 @@ def test_screens_and_phone_agree_after_each_random_move_of_the_teacher(classroom
 
 
 def test_reload_during_an_experiment_leaves_the_vote_closed_on_every_screen(classroom):
-    page, screen, phone, _cluster = classroom
+    page, screen, phone = classroom
     start(page, "aula.md")
     page.route("**/present/cue", lambda _route: None)
     with page.expect_request("**/present/cue"):
@@ -121,8 +128,10 @@ def test_reload_during_an_experiment_leaves_the_vote_closed_on_every_screen(clas
     expect(page.locator(".invitation")).to_have_count(0)
 
 
-def test_continued_lesson_keeps_its_tally_and_shows_the_replaced_file(classroom):
-    page, _screen, phone, _cluster = classroom
+def test_continued_lesson_keeps_its_tally_and_shows_the_replaced_file(room):
+    page, _cluster, _open_screen, open_phone = room
+    add_lesson(page, PLAN)
+    phone = open_phone()
     start(page, "aula.md")
     with phone.expect_request("**/vote") as request:
         phone.locator(".poll-choice").first.click()
@@ -149,8 +158,9 @@ def test_continued_lesson_keeps_its_tally_and_shows_the_replaced_file(classroom)
     expect(page.locator(".lesson-invitation")).to_contain_text("0 of 1 voted")
 
 
-def test_second_screen_follows_the_closing_pages_and_their_answers(classroom):
-    page, screen, _phone, cluster = classroom
+def test_second_screen_follows_the_closing_pages_and_their_answers(room):
+    page, cluster, open_screen, _open_phone = room
+    screen = open_screen()
     lesson = LESSONS["failover"]
     cluster.ask("/present", {"lesson": "failover", "card": len(lesson.cards)})
     for ending in ("summary", "challenge", "code", "sheet"):
