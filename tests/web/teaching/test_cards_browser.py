@@ -15,7 +15,7 @@ from tests.support.lesson_room import lesson_room
 from tests.support.students import noisy_class
 
 pytestmark = pytest.mark.timeout(600)
-FURTHER = pytest.mark.nightly("a cluster and a class for each lesson; CI gives one")
+FURTHER = pytest.mark.nightly("a cluster and a whole class for each lesson; CI gives one to a small class")
 
 
 def test_every_lesson_card_is_covered_by_display_and_outcome_checks():
@@ -27,10 +27,10 @@ def test_every_lesson_card_is_covered_by_display_and_outcome_checks():
 
 
 @pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=() if name == "request-reply" else FURTHER) for name in LESSONS]
+    ("name", "count"), [("request-reply", 8), *(pytest.param(name, 20, marks=FURTHER) for name in LESSONS)]
 )
-def test_lesson_cards_display_correctly_while_twenty_students_chat_and_vote(name, browser, tmp_path):
-    with lesson_room(tmp_path, bots=2) as room, noisy_class(room.phones) as students, windows(browser) as window:
+def test_lesson_cards_display_correctly_while_students_chat_and_vote(name, count, browser, tmp_path):
+    with lesson_room(tmp_path, bots=2) as room, noisy_class(room.phones, count) as students, windows(browser) as window:
         prof = window(room.cluster.address, PROJECTOR)
         prof.page.wait_for_function(
             "() => coreto.app.player.history.writes.all.some(({ entry }) => entry.user === 'bot1')"
