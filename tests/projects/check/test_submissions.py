@@ -24,7 +24,7 @@ from coreto.projects.check.system.record import Record, encode_record, read_reco
 from coreto.projects.check.system.report import judge
 from coreto.texts import ExplainedError
 from coreto.texts.toml_file import TomlError
-from tests.projects.check.system.simulation import recorded
+from tests.projects.check.system.simulation import recorded, reported
 
 pytestmark = pytest.mark.processes
 
@@ -141,6 +141,7 @@ def test_archive_beyond_a_limit_is_refused(tmp_path, monkeypatch, limit):
 @pytest.fixture
 def check_class(tmp_path, monkeypatch):
     """Check a class in which each compose file names what its project does; `ran` collects those that were run."""
+    reports = {}  # by the identity of a cached record, which many groups share
 
     def record_system(root, setup, tell, stop, _teacher):
         habits = (root / setup.file).read_text()
@@ -148,9 +149,15 @@ def check_class(tmp_path, monkeypatch):
         check.members.append(setup.edition.numbers.members)
         if habits == "raises":
             raise RuntimeError("odd")
-        return (
-            Record(edition=setup.edition, error_text="No image.") if habits == "unbuilt" else recorded(habits, part=1)
-        )
+        if habits == "unbuilt":
+            return Record(edition=setup.edition, error_text="No image.")
+        without_comment = habits.partition("#")[0]
+        record = recorded(without_comment, part=1)
+        reports[id(record)] = reported(without_comment, part=1)
+        return record
+
+    def report_on(record, _out):
+        return reports.get(id(record)) or judge(record)
 
     def check(members=None):
         plan = folder.ClassPlan(
@@ -159,7 +166,7 @@ def check_class(tmp_path, monkeypatch):
             members=read_members(members),
         )
         check.ran, check.members = [], []
-        return folder.ClassCheck(plan, tmp_path / "out", lambda one, _out: judge(one), print).run(tmp_path / "class", 1)
+        return folder.ClassCheck(plan, tmp_path / "out", report_on, print).run(tmp_path / "class", 1)
 
     monkeypatch.setattr(folder, "record_system", record_system)
     for name, habits in {"=1+1": "json", "b&lt": "json", "good": "", "odd": "raises", "unbuilt": "unbuilt"}.items():
