@@ -157,7 +157,7 @@ def test_handwritten_decision_survives_new_files_until_the_verdict_changes_too(t
 
 
 @pytest.mark.processes
-def test_running_a_submission_by_hand_does_not_reopen_a_decision(tmp_path, capsys):
+def test_new_data_files_are_named_but_only_a_changed_file_reopens_a_decision(tmp_path, capsys):
     (folder := tmp_path / "class/g1").mkdir(parents=True)
     (folder / "check.toml").write_text('[reference]\nrun = "./missing"\n', "utf-8")
 
@@ -165,13 +165,18 @@ def test_running_a_submission_by_hand_does_not_reopen_a_decision(tmp_path, capsy
         (folder / name).write_text(text, "utf-8")
         os.utime(folder / name, (written_at, written_at))
         main(["check", "folder", str(tmp_path / "class"), "--out", str(tmp_path / "out"), "--json"])
-        (group,) = json.loads(capsys.readouterr().out)["groups"]
+        output = capsys.readouterr()
+        assert "don't match" not in output.err
+        (group,) = json.loads(output.out)["groups"]
+        notes[:] = group["notes"]
         return [decision["result"] for decision in group["decisions"]]
 
+    notes = []
     assert result_with("servers.json", "[]", 1000) == []
     decision = '[[decision]]\ngroup = "g1"\nrule = "R1"\nresult = "wrong"\n'
     (tmp_path / "out/decisions.toml").write_text(decision, "utf-8")
-    assert result_with("server-1.log", "", 2000) == result_with("state.json", "{}", 3000) == ["wrong"]
+    assert result_with("users.txt", "", 2000) == result_with("config.json", "{}", 3000) == ["wrong"]
+    assert "only data files are new: config.json, users.txt." in notes[-1]
     assert result_with("servers.json", '["s1"]', 4000) == []
 
 

@@ -47,7 +47,8 @@ _VERSION_NAME = re.compile(
     r"(?:entrega|envio|tentativa|vers[aã]o|submission|attempt|version|v)[-_ ]*(?:\d+|final)", re.IGNORECASE
 )
 _DATA_FILE = re.compile(
-    r"(?!package).*\.(log|jsonl?|csv|dat|msgpack|pkl|pickle|(db|sqlite3?)(-wal|-shm)?)", re.IGNORECASE
+    r"(?!package\.json|requirements).*\.(log|txt|jsonl?|csv|dat|msgpack|pkl|pickle|(db|sqlite3?)(-wal|-shm)?)",
+    re.IGNORECASE,
 )
 """The kinds of files that a running program writes."""
 WRITTEN_FILES_MAX = 200
@@ -334,13 +335,18 @@ def fingerprint(path: Path) -> str:
     return digest.hexdigest()
 
 
-def content_digest(folder: Path, stored_digests: Collection[str] = ()) -> str:
-    """Return a hash of the names and contents of a project's files. Unlike `fingerprint`, it stays the same when the
-    files are downloaded again.
+class HandIn(NamedTuple):
+    """Identifies what a group has handed in."""
 
-    A teacher's run by hand adds data files. If the project has one of `stored_digests` without its newest ones, nothing
-    that was handed in has changed, so that digest is returned.
-    """
+    digest: str
+    """A hash of the files' names and contents. Unlike `fingerprint`, it survives another download."""
+    added_data: list[str]
+    """The files that `digest` leaves out."""
+
+
+def identify_hand_in(folder: Path, stored_digests: Collection[str] = ()) -> HandIn:
+    """A teacher's run by hand adds data files. If the project has one of `stored_digests` without its newest ones,
+    return that digest. But the group may have added them, like a forgotten `config.json`. Only the teacher knows."""
     hashes: dict[Path, bytes] = {}
     written_at: dict[Path, float] = {}
     for name in files_in(folder, depth=100):
@@ -348,11 +354,16 @@ def content_digest(folder: Path, stored_digests: Collection[str] = ()) -> str:
             hashes[name] = os.fsencode(name.as_posix()) + hashlib.file_digest(file, "sha256").digest()
             if _DATA_FILE.fullmatch(name.name):
                 written_at[name] = os.fstat(file.fileno()).st_mtime
-    digests = [_digest_of(hashes.values())]
+    whole = HandIn(_digest_of(hashes.values()), [])
+    if whole.digest in stored_digests:
+        return whole
+    added_data = []
     for name in sorted(written_at, key=written_at.__getitem__, reverse=True)[:WRITTEN_FILES_MAX]:
         del hashes[name]
-        digests.append(_digest_of(hashes.values()))
-    return next((digest for digest in digests if digest in stored_digests), digests[0])
+        added_data.append(_valid_text(name.as_posix()))
+        if (digest := _digest_of(hashes.values())) in stored_digests:
+            return HandIn(digest, sorted(added_data))
+    return whole
 
 
 def _digest_of(hashes: Iterable[bytes]) -> str:
@@ -393,7 +404,7 @@ def _is_other_project(file: Path, winner: Path, folder: Path) -> bool:
         return False
     if archive_ending(file):
         return not filecmp.cmp(folder / file, folder / winner, shallow=False)
-    return content_digest(folder / file) != content_digest(folder / winner)
+    return identify_hand_in(folder / file) != identify_hand_in(folder / winner)
 
 
 def _valid_text(name: str) -> str:

@@ -128,7 +128,7 @@ class Gradebook:
     def unused(self) -> Iterator[str]:
         """Yield one warning if any decisions match no verdict in this class, and one for each correction that matches
         no row."""
-        judged_pairs = {(one_line(group.name), verdict.rule) for group in self.groups for verdict in group.verdicts()}
+        judged_pairs = {(one_line(group.name), rule) for group in self.groups for rule in group.checker_results()}
         unused_names = []
         for name, group_decisions in self._decisions.items():
             unused_names += [f"{name} {rule}" for rule in group_decisions if (name, rule) not in judged_pairs]
