@@ -47,7 +47,9 @@ class WorkingLine:
         """Keep the line empty, so that something else can be printed."""
         with self._lock:
             self._line.clear()
+            paused_at = time.monotonic()
             yield
+            self._began += time.monotonic() - paused_at  # the user may have taken long to answer a question
 
     def say(self, notice: str) -> None:
         with self.paused():

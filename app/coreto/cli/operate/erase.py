@@ -47,15 +47,16 @@ def run_erase(options: argparse.Namespace) -> int:
         require_default_folder(data)
     if cluster_and_role := cluster_around(data):
         data, _role_name = cluster_and_role
-    with OfflineFolder(data) as offline, reporting_moved_files(data):
-        with WorkingLine() as working_line:
-            best_server, problems = best_log(offline)
-            for problem in problems:
-                working_line.say(problem)
-            selects = _selection(options, best_server)
-            count, preview_lines = _preview(best_server, selects)
+    with OfflineFolder(data) as offline, reporting_moved_files(data), WorkingLine() as working_line:
+        best_server, problems = best_log(offline)
+        for problem in problems:
+            working_line.say(problem)
+        selects = _selection(options, best_server)
+        count, preview_lines = _preview(best_server, selects)
         if offline.cluster.has_finished_erasing:
-            say(_("Completed an interrupted `coreto erase`: the old files in {folder} were deleted.", folder=data))
+            working_line.say(
+                _("Completed an interrupted `coreto erase`: the old files in {folder} were deleted.", folder=data)
+            )
             # The user has repeated the interrupted command, and nothing is left to erase.
             if not count:
                 names = [voter.name for voter in best_server.config.voters]
@@ -67,6 +68,7 @@ def run_erase(options: argparse.Namespace) -> int:
                     last_index=best_server.last.index,
                     deleted_paths=[],
                 )
+                working_line.end()
                 return print_report(options, report, [])
         if not count:
             raise CommandError(_no_match_error(offline))
@@ -74,13 +76,13 @@ def run_erase(options: argparse.Namespace) -> int:
             path for path in (offline.cluster.prompt_history, default_folder("chat") / "history") if is_own_file(path)
         ]
         deleted_paths = [*_copies_with_data(offline), *histories]
-        if not options.yes:
-            for line in preview_lines:
-                say(line)
-        confirm(options, _warning(offline, best_server, count, deleted_paths), "erase")
+        with working_line.paused():
+            if not options.yes:
+                for line in preview_lines:
+                    say(line)
+            confirm(options, _warning(offline, best_server, count, deleted_paths), "erase")
         _delete_histories(histories)
-        with WorkingLine() as working_line:
-            bootstrap_records, last_index = erase(offline, best_server, selects, working_line.report)
+        bootstrap_records, last_index = erase(offline, best_server, selects, working_line.report)
     names = [bootstrap_record.name for bootstrap_record in bootstrap_records]
     report = _json_report(data, count, bootstrap_records[0].cluster, names, last_index, deleted_paths)
     summary_lines = [
