@@ -280,11 +280,11 @@ def test_invalid_class_grading_arguments_give_a_usage_error_with_advice(
 
 
 def test_ctrl_c_during_class_grading_still_outputs_the_finished_results(tmp_path, monkeypatch, capsys):
-    def interrupt(_progress):
+    def interrupt(_line, _progress):
         raise KeyboardInterrupt
 
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(class_table, "say", interrupt)
+    monkeypatch.setattr(class_table.WorkingLine, "say", interrupt)
     monkeypatch.setattr(class_table, "columns", lambda _stream: 80)
     Path("ana.py").write_text(ACCENTED, "utf-8")
     Path("bia.py").write_text(RIGHT, "utf-8")
