@@ -172,12 +172,15 @@ def test_new_data_files_are_named_but_only_a_changed_file_reopens_a_decision(tmp
         return [decision["result"] for decision in group["decisions"]]
 
     notes = []
+    (folder / "data").mkdir()
     assert result_with("servers.json", "[]", 1000) == []
     decision = '[[decision]]\ngroup = "g1"\nrule = "R1"\nresult = "wrong"\n'
     (tmp_path / "out/decisions.toml").write_text(decision, "utf-8")
-    assert result_with("users.txt", "", 2000) == result_with("config.json", "{}", 3000) == ["wrong"]
-    assert "only data files are new: config.json, users.txt." in notes[-1]
+    assert result_with("data/users.txt", "", 2000) == result_with("config.json", "{}", 3000) == ["wrong"]
+    assert "only data files are new: config.json, data/users.txt." in notes[-1]
     assert result_with("servers.json", '["s1"]', 4000) == []
+    assert result_with("server-2.log", "", 5000) == []
+    assert not [note for note in notes if "still apply" in note]
 
 
 @pytest.mark.parametrize(("padding", "status", "parse_count"), [(0, 1, 1), (decisions.BYTES_MAX, 2, 0)])

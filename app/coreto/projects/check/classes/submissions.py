@@ -47,10 +47,11 @@ _VERSION_NAME = re.compile(
     r"(?:entrega|envio|tentativa|vers[aã]o|submission|attempt|version|v)[-_ ]*(?:\d+|final)", re.IGNORECASE
 )
 _DATA_FILE = re.compile(
-    r"(?!package\.json|requirements).*\.(log|txt|jsonl?|csv|dat|msgpack|pkl|pickle|(db|sqlite3?)(-wal|-shm)?)",
+    r"(?!(.*/)?package\.json).*\.(log|jsonl?|csv|dat|msgpack|pkl|pickle|(db|sqlite3?)(-wal|-shm)?)"
+    r"|(.*/)?(data|dados|logs?|storage)/.*\.txt",
     re.IGNORECASE,
 )
-"""The kinds of files that a running program writes."""
+"""The paths that a running program writes. Elsewhere, a `.txt` is more likely a README or a build file."""
 WRITTEN_FILES_MAX = 200
 _IF_SECTION = N_("If they belong to different groups, run `coreto check folder` on the folder that holds them.")
 
@@ -352,7 +353,7 @@ def identify_hand_in(folder: Path, stored_digests: Collection[str] = ()) -> Hand
     for name in files_in(folder, depth=100):
         with suppress(OSError), (folder / name).open("rb") as file:
             hashes[name] = os.fsencode(name.as_posix()) + hashlib.file_digest(file, "sha256").digest()
-            if _DATA_FILE.fullmatch(name.name):
+            if _DATA_FILE.fullmatch(name.as_posix()):
                 written_at[name] = os.fstat(file.fileno()).st_mtime
     whole = HandIn(_digest_of(hashes.values()), [])
     if whole.digest in stored_digests:
