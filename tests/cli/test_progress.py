@@ -1,5 +1,6 @@
 """Progress on one line, which only a terminal shows."""
 
+from concurrent.futures import ThreadPoolExecutor
 from io import StringIO
 
 import pyte
@@ -64,3 +65,14 @@ def test_work_that_reports_nothing_is_shown_until_it_ends(monkeypatch):
         line.report(0.5)
         wait_until(lambda: shown(terminal).startswith("a notice\nWorking… 50 % ("), "the share is shown")
     assert shown(terminal) == "a notice"
+
+
+@pytest.mark.processes
+def test_update_that_falls_into_a_pause_is_not_shown_after_it(monkeypatch):
+    """The pause may be a question, which the user has answered with Ctrl-C."""
+    terminal = Terminal()
+    monkeypatch.setattr("sys.stderr", terminal)
+    line = WorkingLine()
+    with ThreadPoolExecutor() as threads, line.paused():
+        threads.submit(line._show).result(timeout=30)
+    assert terminal.getvalue() == ""

@@ -56,5 +56,11 @@ class WorkingLine:
             say(notice)
 
     def _show(self) -> None:
-        with self._lock, suppress(OSError):  # the terminal may have been closed
-            self._line.show(f"{self.text} ({time.monotonic() - self._began:.0f} s)")
+        # Skip a tick during a pause. It would paint after the pause, when the command may be ending.
+        if not self._lock.acquire(blocking=False):
+            return
+        try:
+            with suppress(OSError):  # the terminal may have been closed
+                self._line.show(f"{self.text} ({time.monotonic() - self._began:.0f} s)")
+        finally:
+            self._lock.release()
