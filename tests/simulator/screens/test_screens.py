@@ -11,12 +11,12 @@ from tests.support.variants import nightly_unless_repeated
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(2), pytest.param(range(repetitions(24)), marks=nightly_unless_repeated("more seeds"))], ids=len
+    "seeds", [range(5), pytest.param(range(repetitions(24)), marks=nightly_unless_repeated("more seeds"))], ids=len
 )
 def test_status_is_accurate_and_complete_for_a_reachable_majority(seeds):
     false_statements, counts = campaign(seeds)
     assert false_statements == []
-    assert counts["screens with a reachable majority"] >= counts["screens"] / 2
+    assert counts["screens with a reachable majority"] > counts["screens"] / 2
     assert counts["unknown with a reachable majority"] <= counts["screens"] / 100
 
 
