@@ -242,6 +242,13 @@ def test_failure_that_depends_on_the_real_clock_names_it(language, capsys):
     assert f"Echo.{language}:9 reads the real clock" in sentence
 
 
+def test_go_solution_may_add_methods_to_the_librarys_types(capsys):
+    methods = """func (n *Node) Answer(number int) { n.Report(Values{"number": number}) }
+func (v Values) Number() int { return v.Int("number") }"""
+    status, result = simulate(capsys, *echo("go", request="e.Answer(request.Number())", more=methods))
+    assert status == 0, result
+
+
 BAD_VALUES = {
     "js": ({"request": 'this.send(2, { text: "x".repeat(17e6) });'}, None, "limit of 16 MiB"),
     "go": (GO_KINDS | {"kinds": "&Answer{}"}, REQUEST_LINE, "main.Ask is not listed"),

@@ -1,7 +1,8 @@
 """Builds a solution in Go.
 
 The library is a module of its own. Each copy that the student keeps, in any package, becomes a *facade* of aliases. So
-all packages mean the same `Node`, whether they import the library or have it beside them.
+all packages mean the same `Node`, whether they import the library or have it beside them. An alias can't take
+methods, so a package that adds some to `Node` or `Values` gets the library itself, as it does by hand.
 """
 
 import os
@@ -39,6 +40,7 @@ func RunExercise[M any](exercise string, create func(node *Node) Handlers[M], ki
 	coretoLibrary.RunExercise(exercise, func(node *Node) coretoLibrary.Handlers[M] {{ return create(node) }}, kinds...)
 }}
 """
+_METHOD_OF_LIBRARY_TYPE = re.compile(r"^func\s*\(\s*(\w+\s*)?\*?\s*\b(Node|Values)\s*\)", re.MULTILINE)
 _MAIN_FILE = "0solution.go"
 """Go skips a file whose name ends like `_test.go` or `_windows.go`, and names a package after its first file."""
 _ERROR = re.compile(r"^(?:\.[/\\])?(\S.*?\.go):(\d+)(?::\d+)?: (.*(?:\n\t.*)*)", re.MULTILINE)
@@ -136,11 +138,15 @@ def _write_project(job: Build, module: str) -> dict[str, str]:
         if name != module:
             settings += f"require {name} v0.0.0\nreplace {name} => ../{folder}\n"
     job.write("project/go.mod", settings)
-    job.write("library/coreto.go", GO.library_text().replace(b"\npackage main", b"\npackage coreto", 1))
+    job.write("library/coreto.go", _library_in("coreto"))
     job.write("library/coreto_linux.go", (LIBRARIES / "coreto_linux.go").read_bytes())
     job.write("facade/coreto.go", _FACADE % "coreto")
     (job.folder / "tmp").mkdir()
     return files
+
+
+def _library_in(package_name: str) -> str:
+    return GO.library_text().decode().replace("\npackage main", f"\npackage {package_name}", 1)
 
 
 def _is_other_program(job: Build, name: str) -> bool:
@@ -169,12 +175,15 @@ def _list_packages(job: Build, module: str) -> dict[str, _Package]:
 
 
 def _write_facades(job: Build, module: str, packages: dict[str, _Package]) -> None:
-    copies, callers = set(), set()
+    copies, callers, extenders = set(), set(), set()
     for name, file in job.project.items():
         if is_library_copy(PurePosixPath(name), file.source):
             copies.add(_folder_of(name))
-        elif is_entry_point(PurePosixPath(name), file.source):
+            continue
+        if is_entry_point(PurePosixPath(name), file.source):
             callers.add(_folder_of(name))
+        if _METHOD_OF_LIBRARY_TYPE.search(bare_code(file.source)) and not _is_other_program(job, name):
+            extenders.add(_folder_of(name))
     facades = {folder: packages[folder].name for folder in copies if folder in packages}
     # The student needn't hand in the library.
     for imported in {imported for package in packages.values() for imported in package.imports}:
@@ -186,8 +195,10 @@ def _write_facades(job: Build, module: str, packages: dict[str, _Package]) -> No
         package = packages.get(folder, _Package("", "main"))
         if library_paths.isdisjoint(package.imports):
             facades[folder] = package.name
-    for folder, package_name in facades.items():
-        job.write(f"project/{folder}/{GO.library}", _FACADE % (package_name or "main"))
+    for folder, declared_name in facades.items():
+        package_name = declared_name or "main"
+        text = _library_in(package_name) if folder in extenders else _FACADE % package_name
+        job.write(f"project/{folder}/{GO.library}", text)
 
 
 def _main_folder(job: Build, module: str, packages: dict[str, _Package]) -> str:
