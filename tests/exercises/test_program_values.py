@@ -218,6 +218,15 @@ def test_logging_the_time_in_the_background_passes_without_a_warning(language, c
     assert (status, result["warnings"]) == (0, []), result
 
 
+OWN_RANDOMNESS = "this.store({ salt: crypto.randomUUID() });"
+
+
+def test_own_randomness_is_not_blamed_on_a_logged_time(capsys):
+    request = f"console.log(new Date()); {OWN_RANDOMNESS} this.report(request);"
+    status, result = simulate(capsys, *echo("js", request=request))
+    assert (status, result["warnings"]) == (0, []), result
+
+
 DEADLINES = {
     "js": {
         "request": 'this.deadline = performance.now() + 1000; this.setTimer("check", 2);',
@@ -240,6 +249,11 @@ DEADLINES = {
 def test_failure_that_depends_on_the_real_clock_names_it(language, capsys):
     sentence = simulate(capsys, *echo(language, **DEADLINES[language]))[1]["failure"]["sentence"]
     assert f"Echo.{language}:9 reads the real clock" in sentence
+
+
+def test_real_clock_is_named_despite_own_randomness(capsys):
+    parts = DEADLINES["js"] | {"request": DEADLINES["js"]["request"] + OWN_RANDOMNESS}
+    assert "Echo.js:9 reads the real clock" in simulate(capsys, *echo("js", **parts))[1]["failure"]["sentence"]
 
 
 def test_go_solution_may_add_methods_to_the_librarys_types(capsys):

@@ -98,11 +98,23 @@ def check_life(solution: ProgramSolution, judge: Judge, run: Run, life: Life) ->
 
 
 def differs_when_paused(solution: ProgramSolution, judge: Judge, life: Life, pauses: Mapping[Step, float]) -> bool:
-    """Whether a life goes differently if real time passes before some of its steps. `pauses` has their seconds."""
-    with solution.in_new_processes(isolates_nodes=True):
-        quick = _replay(solution, judge, [life], life.steps)
-        paused = _replay(solution, judge, [life], life.steps, pauses)
-    return any(quick[step].effects != paused[step].effects for step in life.steps)
+    """Whether a life goes differently if real time passes before some of its steps, and only then. `pauses` has their
+    seconds."""
+
+    def replay(pauses: Mapping[Step, float]) -> list[Effects]:
+        with solution.in_new_processes(isolates_nodes=True):
+            return [result.effects for result in _replay(solution, judge, [life], life.steps, pauses).values()]
+
+    quick = replay({})
+    paused = replay(pauses)
+    if paused == quick:
+        return False
+    controls = [replay({}) for _repeat in range(REPEATS)]
+    if all(control == quick for control in controls):
+        return True
+    # The language's own randomness varies the values or their order, but seldom the number of actions.
+    counts = {tuple(map(len, effects)) for effects in (quick, *controls)}
+    return len(counts) == 1 and tuple(map(len, paused)) not in counts
 
 
 def sharing_error(line: int | None = None) -> FailureError:
