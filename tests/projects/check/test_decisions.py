@@ -178,6 +178,7 @@ def test_new_data_files_are_named_but_only_a_changed_file_reopens_a_decision(tmp
     (tmp_path / "out/decisions.toml").write_text(decision, "utf-8")
     assert result_with("data/users.txt", "", 2000) == result_with("config.json", "{}", 3000) == ["wrong"]
     assert "only data files are new: config.json, data/users.txt." in notes[-1]
+    assert result_with("log.txt", "", 3100) == result_with("server_log.txt", "", 3200) == ["wrong"]
     assert result_with("servers.json", '["s1"]', 4000) == []
     assert result_with("server-2.log", "", 5000) == []
     assert not [note for note in notes if "still apply" in note]

@@ -48,10 +48,10 @@ _VERSION_NAME = re.compile(
 )
 _DATA_FILE = re.compile(
     r"(?!(.*/)?package\.json).*\.(log|jsonl?|csv|dat|msgpack|pkl|pickle|(db|sqlite3?)(-wal|-shm)?)"
-    r"|(.*/)?(data|dados|logs?|storage)/.*\.txt",
+    r"|(.*[/_.-])?(data|dados|logs?|storage)\d*([/_.-].*)?\.txt",
     re.IGNORECASE,
 )
-"""The paths that a running program writes. Elsewhere, a `.txt` is more likely a README or a build file."""
+"""The paths that a running program writes. Any other `.txt` is more likely a README or a build file."""
 WRITTEN_FILES_MAX = 200
 _IF_SECTION = N_("If they belong to different groups, run `coreto check folder` on the folder that holds them.")
 
