@@ -263,6 +263,22 @@ func (v Values) Number() int { return v.Int("number") }"""
     assert status == 0, result
 
 
+# The method puts the library into this package, so that its pipe can be replaced.
+SLOW_PIPE = """func (n *Node) Answer() { n.Report(Values{"number": 8}) }
+type slowPipe struct{}
+func init() { coretoOutput = slowPipe{} }
+func (slowPipe) Write(line []byte) (int, error) {
+	fmt.Print(string(line[:20]))
+	if coretoCurrent.isInspected && coretoActionCount > 0 && string(line[10:17]) == "actions" { time.Sleep(600e6) }
+	return fmt.Print(string(line[20:]))
+}"""
+
+
+def test_go_reports_no_running_line_in_the_middle_of_a_reply(capsys):
+    failure = simulate(capsys, *echo("go", request="e.Answer()", more=SLOW_PIPE))[1]["failure"]
+    assert "That is another number" in failure["sentence"]
+
+
 BAD_VALUES = {
     "js": ({"request": 'this.send(2, { text: "x".repeat(17e6) });'}, None, "limit of 16 MiB"),
     "go": (GO_KINDS | {"kinds": "&Answer{}"}, REQUEST_LINE, "main.Ask is not listed"),

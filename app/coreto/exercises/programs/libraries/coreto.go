@@ -22,6 +22,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -172,6 +173,7 @@ const coretoCachedMax = 4096   // values per cache, and bytes per value
 
 var coretoInput io.Reader = os.Stdin
 var coretoOutput io.Writer = os.Stdout
+var coretoWriting sync.Mutex // a long reply takes several writes, and the watcher may have a line too
 var coretoCurrent coretoEvent
 var coretoReply []byte
 var coretoActionCount int
@@ -194,6 +196,8 @@ func coretoAct(parts ...string) {
 }
 
 func coretoWrite(line []byte) {
+	coretoWriting.Lock()
+	defer coretoWriting.Unlock()
 	if _, err := coretoOutput.Write(line); err != nil {
 		os.Exit(1)
 	}
