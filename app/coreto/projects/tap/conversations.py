@@ -166,6 +166,11 @@ class Direction:
         return self.stream.ended - self.stream.began >= LASTING_SECONDS and not has_timed_out
 
     @property
+    def hangs_up(self) -> bool:
+        """Whether the sender has ended the connection by closing a lasting socket."""
+        return self.stream.closes and self.is_lasting
+
+    @property
     def is_whole(self) -> bool:
         """Whether all that crossed the connection has been read."""
         is_lost = bool(connection_error(self.stream)) if self.is_lost is None else self.is_lost
@@ -247,8 +252,7 @@ class Conversations:
     def on_end(self, stream: Stream) -> None:
         if direction := self._directions.get(stream):
             for either_direction in (direction, direction.reverse):
-                hangs_up = either_direction.stream.closes and either_direction.is_lasting
-                either_direction.sender.life.on_close(self._now(), hangs_up=hangs_up)
+                either_direction.sender.life.on_close(self._now(), hangs_up=either_direction.hangs_up)
                 either_direction.model.close()
                 either_direction.reverse.model.discard_unread(
                     request for requests in either_direction.open_requests.values() for request in requests

@@ -152,6 +152,13 @@ class Hosts:
         if not host.address:
             self._exited_without_address[host.name], self.is_stale = (start, end), True
 
+    def doubt_servers(self, time: float) -> None:
+        """Note that a loose socket on which a server answered has hung up. Any server on a shared address may have
+        ended."""
+        for host in self.all:
+            if host.role == "server" and host.addresses and not host.is_socket:
+                host.life.on_loose_hang_up(time)
+
     def link(self, host: Host, link: Link) -> None:
         if link not in host.links and len(host.links) < LINKS_MAX:
             host.links.add(link)

@@ -27,12 +27,14 @@ class Life:
     __slots__ = (
         "connected_at",
         "connections",
+        "doubted_at",
         "has_hung_up",
         "has_process",
         "last_close",
         "restarts",
         "runs",
         "started",
+        "sure_since",
     )
 
     def __init__(self, *, has_process: bool = False) -> None:
@@ -49,6 +51,10 @@ class Life:
         """When one of its connections last ended."""
         self.has_hung_up = False
         """Whether it has closed a lasting connection since it last opened one."""
+        self.doubted_at = 0.0
+        """When a loose socket that may be its own first hung up, or 0 if it has had a new connection since."""
+        self.sure_since = 0.0
+        """Since when it has run for certain: its start, or its first connection after it may have ended."""
 
     # Evidence.
 
@@ -58,6 +64,9 @@ class Life:
             self._begin(time)
         if self.connected_at < self.started:
             self.connected_at = time
+        if self.may_have_ended:
+            self.sure_since = time
+        self.doubted_at = 0.0
         self.has_hung_up = False
         self.connections += is_open
 
@@ -69,6 +78,18 @@ class Life:
         self.has_hung_up |= hangs_up
         if self.is_disconnected and self.is_running and not self.has_process:
             self._end(time, DISCONNECTED)
+
+    def on_loose_hang_up(self, time: float) -> None:
+        """Some program has hung up, and it may be this one. If only its brief sockets are known, nothing else shows
+        its end."""
+        if not self.has_process:
+            self.doubted_at = self.doubted_at or time
+
+    def on_refused(self, accepted_at: float) -> None:
+        """A port at which it last accepted a connection at `accepted_at` has refused one. That alone is no end: a
+        program may close one socket, and others may keep trying the port of an earlier run."""
+        if self.may_have_ended and accepted_at >= self.started:
+            self._end(self.doubted_at, DISCONNECTED)
 
     def on_container_start(self, time: float) -> None:
         if self.is_down:
@@ -104,6 +125,11 @@ class Life:
         return not self.is_running and self.runs[-1].how != DISCONNECTED
 
     @property
+    def may_have_ended(self) -> bool:
+        """Whether it is unknown if it still runs. It must then be judged neither as running nor as down."""
+        return bool(self.doubted_at) and self.is_running and not self.connections
+
+    @property
     def is_disconnected(self) -> bool:
         return self.has_hung_up and not self.connections
 
@@ -132,7 +158,8 @@ class Life:
         self.restarts += bool(self.runs)
         self.runs.append(Run(time))
         del self.runs[:-RUNS_MAX]
-        self.started = time
+        self.started = self.sure_since = time
+        self.doubted_at = 0.0
         self.has_hung_up = False
 
     def _end(self, time: float, how: str) -> None:

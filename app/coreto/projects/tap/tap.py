@@ -411,6 +411,9 @@ class Tap:
 
     def on_closed(self, direction: Direction) -> None:
         self.sharing.on_closed(direction)
+        for end in (direction, direction.reverse):
+            if end.sender.is_socket and end.sender.role == "server" and end.hangs_up and not end.listens:
+                self._hosts.doubt_servers(self._connections.now)
         self._watchers.on_closed(direction, self._connections.now)
 
     def on_gap(self) -> None:

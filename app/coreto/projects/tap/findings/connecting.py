@@ -66,6 +66,7 @@ class ConnectionWatcher:
         self._hosts = hosts
         self._listening: dict[Port, tuple[Host, str]] = {}
         """Who has accepted a connection at a port, and with which socket if that is known."""
+        self._accepted_at: dict[Port, float] = {}
         self._refused: dict[tuple[str, Port], _Refusals] = {}
         self._mismatched: dict[tuple[Host, Port], tuple[float, str]] = {}
         """The handshakes that seem to have failed for their socket types, by client and port: the time of the first,
@@ -87,6 +88,7 @@ class ConnectionWatcher:
         port = self._target_port(client_direction.stream.flow)
         if len(self._listening) < WATCHED_MAX and len(self._connection_counts) < WATCHED_MAX:
             self._listening[port] = client_direction.receiver, client_direction.reverse.socket
+            self._accepted_at[port] = client_direction.stream.began
             self._connection_counts[client_direction.sender, port] += 1
         # A client that failed earlier has now connected, with the same type of socket as far as is known. So the
         # earlier handshake was probably just closed too early.
@@ -112,6 +114,8 @@ class ConnectionWatcher:
         key = write_address(flow.source), port
         if port in self._listening:
             self.last_retry = now
+            listener, _socket = self._listening[port]
+            listener.life.on_refused(self._accepted_at.get(port, 0.0))
         if key in self._refused or len(self._refused) < WATCHED_MAX:
             refusals = self._refused.setdefault(key, _Refusals(now, now))
             refusals.retries += 0 < now - refusals.last < RETRY_SECONDS

@@ -41,7 +41,7 @@ class FollowsRow(TableRow):
         comparison = Comparison(is_seen=all(stance.how is not How.HEARD for stance in stances.values()))
         if len({stance.coordinator for stance in stances.values()}) > 1:
             comparison.differing = set(stances)
-        orphans = [host for host, stance in stances.items() if stance.coordinator not in servers]
+        orphans = [host for host, stance in stances.items() if _is_dead(stance.coordinator, servers)]
         comparison.differing.update(orphans)
         differences: list[tuple[tuple[Host, ...], tuple[Host, ...]]] = []
         comparable = [host for host in stances if host not in orphans and not self._is_old_claim(host, stances[host])]
@@ -103,6 +103,10 @@ class FollowsRow(TableRow):
             return None
         fields = {"one": coordinators[0].name, "other": coordinators[1].name}
         return Case(Key(self.code, hosts), onset.time, message, fields)
+
+
+def _is_dead(coordinator: Host, servers: Sequence[Host]) -> bool:
+    return coordinator not in servers and not coordinator.life.may_have_ended
 
 
 def _still_holds(host: Host, stance: Stance, onset: Onset, settle_seconds: float, now: float) -> bool:

@@ -126,7 +126,8 @@ class ProgramTable:
 
     def servers(self) -> list[Host]:
         """Return the servers that are compared."""
-        return [host for host in self._columns() if host.role == "server" and self._is_running(host)]
+        running = (host for host in self._columns() if host.role == "server" and self._is_running(host))
+        return [host for host in running if not self._is_lost_from_sight(host)]
 
     def compare(self, now: float) -> None:
         """Compare the cells of each row, and bring the findings up to date."""
@@ -151,7 +152,9 @@ class ProgramTable:
             self._findings.put(case)
 
     def _is_settled(self, key: Key, comparison: Comparison) -> bool:
-        """A program that has left has not come to agree."""
+        """A program that has left, or may have, has not come to agree."""
+        if any(host.life.may_have_ended for host in key.hosts):
+            return False
         return comparison.differing.isdisjoint(key.hosts) and not any(map(self._has_left, key.hosts))
 
     def _update_episode(self, row: TableRow, comparison: Comparison, now: float) -> None:
@@ -170,6 +173,8 @@ class ProgramTable:
             self._episodes.end(span, now, self._end_of_difference(row, span))
 
     def _end_of_difference(self, row: TableRow, span: Span) -> str:
+        if any(host.life.may_have_ended for host in span.hosts):
+            return "unknown"
         if row is not self._listed and any(map(self._has_left, span.hosts)):
             return "down"
         if row is self._listed and self._listed.was_outlasted(span.hosts, span.start):
@@ -215,6 +220,9 @@ class ProgramTable:
     def _is_running(self, host: Host) -> bool:
         """People stop their programs one after the other, so one that has only just ended is still compared."""
         return host.life.is_running or self._compared_at - host.life.ended < GONE_SECONDS
+
+    def _is_lost_from_sight(self, host: Host) -> bool:
+        return host.life.may_have_ended and self._compared_at - host.life.doubted_at >= GONE_SECONDS
 
     def _has_left(self, host: Host) -> bool:
         return not self._is_running(host)

@@ -132,7 +132,8 @@ class ListedRow(TableRow):
         for host in servers:
             is_listed = host.name in server_list.names
             is_ambiguous = alias_counts[host.alias] > 1  # the list cannot show which of the two it means
-            if is_ambiguous or (server_list.has_marks and not host.life.is_running):
+            may_be_rightly_dropped = host.life.may_have_ended and not is_listed
+            if is_ambiguous or may_be_rightly_dropped or (server_list.has_marks and not host.life.is_running):
                 self.cells.pop(host, None)
             elif is_listed or host is not reply.receiver:  # some lists leave out the server that asked
                 self._note(host, Cell(is_listed, reply.time, reply.id))
@@ -159,8 +160,11 @@ class ListedRow(TableRow):
     def compare(self, servers: Sequence[Host], now: float) -> Comparison:
         cells = self._current(servers)
         absent = [host for host, cell in cells.items() if not cell.value]
-        comparison = Comparison(differing=set(absent))
+        comparison = Comparison()
         for host, onset in self._onsets.update(absent, servers, now).items():
+            if not host.life.is_running and onset.time >= host.life.ended:  # it was dropped only after its end
+                continue
+            comparison.differing.add(host)
             # An idle server sends no heartbeats, so it rightly drops off the list.
             was_due = onset.has_worked(host) or self._unheeded_beats.get(host, 0) > SETTLE_ROUNDS
             if was_due and cells[host].time - onset.time >= self._pace.settle_seconds():
@@ -168,7 +172,8 @@ class ListedRow(TableRow):
         expiry = self._pace.settle_seconds(max(2 * self._expiry_seconds, SETTLE_SECONDS))
         expiry = expiry if self._expiry_seconds else max(expiry, EXPIRY_SECONDS)
         for host, cell in self.cells.items():
-            if cell.value and host not in servers and cell.time > host.life.ended:
+            is_dead = host not in servers and not host.life.may_have_ended
+            if cell.value and is_dead and cell.time > host.life.ended:
                 comparison.differing.add(host)
                 if cell.time - host.life.ended >= expiry:
                     fields = {"cause": "down", "seconds": f"{expiry:.0f}"}

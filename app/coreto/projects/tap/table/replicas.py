@@ -104,7 +104,7 @@ class LacksRow(TableRow):
         may grow, and a finding's count must still follow the posts that arrive. `host` is None if it is unknown who
         lacks them."""
         reported_until = self._reported_until.get(host, 0)
-        since = max(host.life.started if host else 0.0, self._waiting_since)
+        since = max(host.life.sure_since if host else 0.0, self._waiting_since)
         overdue = [
             post for post in missing if post.serial <= reported_until or max(post.accepted_at, since) <= deadline
         ]
@@ -167,7 +167,8 @@ def _may_have_arrived_unseen(post: Post, host: Host) -> bool:
 
 def _is_short(post: Post, servers: Sequence[Host]) -> bool:
     """Whether a post had too few arrivals for the servers that were running: two cannot have reached three."""
-    names = {host.alias for host in servers if host.alias and host.life.started <= post.accepted_at}
+    running = (host for host in servers if host.life.sure_since <= post.accepted_at and not host.life.may_have_ended)
+    names = {host.alias for host in running if host.alias}
     return not (post.has_common_text or post.may_have_hidden_copies) and post.arrival_count < len(names)
 
 
