@@ -23,6 +23,7 @@ from coreto.cli.viewing.journal_output import journal_to
 from coreto.commands.tap_news import TapNews, print_news
 from coreto.journal.event import Event
 from coreto.journal.sink import Sink
+from coreto.journal.tapped_events import CaptureChanged
 from coreto.journal.traffic_events import Traffic
 from coreto.launcher.program.signals import stop_interrupting, wait_for_second_signal, was_one_ctrl_c
 from coreto.net.threads import ThreadGroup
@@ -30,6 +31,7 @@ from coreto.projects.compose.watch import CHUNK_BYTES, SLICE_SECONDS
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.final_names import with_final_names
 from coreto.projects.tap.formats.schema import Schema
+from coreto.projects.tap.journaling import opening_event
 from coreto.projects.tap.live import LiveTap
 from coreto.projects.tap.processes import Processes
 from coreto.projects.tap.wire.packets import begins_capture
@@ -108,6 +110,13 @@ def _read_piece() -> bytes:
         return b""
 
 
+def _from_first_packet(events: Iterator[Event], began: float) -> Iterator[Event]:
+    """Leave out the wait for the first packet, so that a saved run begins where its summary does."""
+    if began:
+        yield opening_event(began, "waiting")
+    yield from (event for event in events if not (isinstance(event, CaptureChanged) and event.time < began))
+
+
 class _Pipe:
     """Reads standard input in a thread of its own."""
 
@@ -151,6 +160,7 @@ class _LiveView:
         self._spool = self._next_spool = Spool()
         """The spool that is saved, and the one that is written. A new one is saved only once it has caught up, and the
         earlier one stays open for whoever is still saving it."""
+        self._began = 0.0
         self._may_be_saved = has_page or has_journal
         self._news = TapNews()
         self._new_events: list[Event] = []
@@ -164,7 +174,7 @@ class _LiveView:
             )
 
     def saved_events(self) -> Iterator[Event]:
-        return with_final_names(self._spool.events)
+        return _from_first_packet(with_final_names(self._spool.events), self._began)
 
     def follow(self, pipe: _Pipe, stopping: threading.Event) -> None:
         """Decode the stream until it ends, is damaged, or `stopping` is set."""
@@ -200,6 +210,7 @@ class _LiveView:
         if self._may_be_saved:
             self._next_spool.record_all(events)
         self._spool = self._next_spool
+        self._began = self.live.tap.began
         for event in events:
             if not isinstance(event, Traffic):
                 self._news.record(event)

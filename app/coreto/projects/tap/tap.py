@@ -295,6 +295,12 @@ class Tap:
         return any(packets.error for packets in self._sources.values())
 
     @property
+    def began(self) -> float:
+        """When the first container started, or else the time of the first packet; 0 before either. The summary counts
+        from here. The views count from a journal's first event, so a journal must begin here too."""
+        return self._first_start or self._network.began
+
+    @property
     def packet_time(self) -> float:
         """The time of the latest packet, or 0 before the first."""
         return self._network.now
@@ -323,7 +329,7 @@ class Tap:
             AnnouncementSummary(announcement.time, announcement.sender.name, announcement.name, announcement.message)
             for announcement in self._history.announcements
         ]
-        began = self._network.began or self._first_start
+        began = self.began
         counts = count_examined(self._watchers, self._stamped_count, len(announcements), self._posts.copy_count)
         unanswered = self._conversations.open_requests.values() if self._is_over else ()
         awaited_requests = [
