@@ -177,6 +177,8 @@ def missing_controls(page, notes):
             name,
         )
         wait_until_idle(page)
+    if page.evaluate("coreto.page.hasDetails"):  # on the Learn tab, the next look couldn't switch it off
+        page.evaluate("document.querySelector('.lesson-details').click()")
     if tab != page.evaluate("coreto.page.tab"):
         page.evaluate("(tab) => document.querySelector(`[data-tab=${tab}]`).click()", tab)
     return missing
