@@ -22,7 +22,6 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -173,7 +172,7 @@ const coretoCachedMax = 4096   // values per cache, and bytes per value
 
 var coretoInput io.Reader = os.Stdin
 var coretoOutput io.Writer = os.Stdout
-var coretoWriting sync.Mutex // a long reply takes several writes, and the watcher may have a line too
+var coretoWriting = make(chan bool, 1) // a lock: the watcher must not write between the parts of a long reply
 var coretoCurrent coretoEvent
 var coretoReply []byte
 var coretoActionCount int
@@ -196,8 +195,8 @@ func coretoAct(parts ...string) {
 }
 
 func coretoWrite(line []byte) {
-	coretoWriting.Lock()
-	defer coretoWriting.Unlock()
+	coretoWriting <- true
+	defer func() { <-coretoWriting }()
 	if _, err := coretoOutput.Write(line); err != nil {
 		os.Exit(1)
 	}
