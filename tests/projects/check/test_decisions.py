@@ -14,6 +14,7 @@ from coreto.projects.check.classes import decisions
 from coreto.projects.check.classes.decisions import Decision, DecisionsError, add_decisions, one_line, read_decisions
 from coreto.projects.check.classes.grades import Grade
 from coreto.projects.check.classes.group import GroupResults
+from coreto.projects.check.classes.submissions import identify_hand_in
 from coreto.projects.check.rules.rule import Verdict
 from coreto.projects.check.system.report import SystemReport
 from coreto.texts import toml_file
@@ -197,3 +198,12 @@ def test_saved_results_with_an_unknown_rule_are_refused(out, capsys):
     path.write_text(path.read_text("utf-8").replace('"P23"', '"P999"'), "utf-8")
     assert main(["check", "folder", str(out), "--lang", "en"]) == 2
     assert "incompatible with this version" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("name", ["data-server/requirements.txt", "log-server/CMakeLists.txt", "changelog.txt"])
+def test_forgotten_build_file_or_text_is_a_resubmission(tmp_path, name):
+    (tmp_path / "server.py").touch()
+    first_digest = identify_hand_in(tmp_path).digest
+    (tmp_path / name).parent.mkdir(exist_ok=True)
+    (tmp_path / name).touch()
+    assert identify_hand_in(tmp_path, [first_digest]).digest != first_digest

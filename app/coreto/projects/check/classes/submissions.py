@@ -48,7 +48,7 @@ _VERSION_NAME = re.compile(
 )
 _DATA_FILE = re.compile(
     r"(?!(.*/)?package\.json).*\.(log|jsonl?|csv|dat|msgpack|pkl|pickle|(db|sqlite3?)(-wal|-shm)?)"
-    r"|(.*[/_.-])?(data|dados|logs?|storage)\d*([/_.-].*)?\.txt",
+    r"|(.*/)?(data|dados|logs?|storage)/.*\.txt|(.*[/_.-])?logs?\d*([_.-][^/]*)?\.txt",
     re.IGNORECASE,
 )
 """The paths that a running program writes. Any other `.txt` is more likely a README or a build file."""
