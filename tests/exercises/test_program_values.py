@@ -251,6 +251,11 @@ def test_failure_that_depends_on_the_real_clock_names_it(language, capsys):
     assert f"Echo.{language}:9 reads the real clock" in sentence
 
 
+def test_real_clock_is_named_if_a_wrong_value_comes_from_it(capsys):
+    _status, result = simulate(capsys, *echo("js", request="this.report({ number: new Date().getTime() });"))
+    assert f"Echo.js:{REQUEST_LINE} reads the real clock" in result["failure"]["sentence"]
+
+
 def test_real_clock_is_named_despite_own_randomness(capsys):
     parts = DEADLINES["js"] | {"request": DEADLINES["js"]["request"] + OWN_RANDOMNESS}
     assert "Echo.js:9 reads the real clock" in simulate(capsys, *echo("js", **parts))[1]["failure"]["sentence"]

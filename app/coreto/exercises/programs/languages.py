@@ -36,6 +36,8 @@ class Language(NamedTuple):
     """The names of the files that mark the top folder of a project."""
     real_clock: str
     """A pattern for the calls that read the real time, or wait for it."""
+    own_randomness: str
+    """A pattern for the random numbers that no seed controls."""
     data_endings: tuple[str, ...] = ()
     """The other files that a program may import."""
 
@@ -56,6 +58,7 @@ JAVASCRIPT = Language(
     library_source="coreto.cjs",
     manifests=("package.json",),
     real_clock=r"\bnew Date\(\)|\bperformance\.now\b|\bprocess\.(hrtime|uptime)\b|\bTemporal\.Now\b",
+    own_randomness=r"\b(random(UUID|Int|Bytes)|getRandomValues)\b",
     data_endings=(".json",),
 )
 GO = Language(
@@ -66,6 +69,7 @@ GO = Language(
     library_source="coreto.go",
     manifests=("go.mod",),
     real_clock=r"\btime\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick)\b",
+    own_randomness=r"\brand\.",
 )
 JAVA = Language(
     name="java",
@@ -75,6 +79,7 @@ JAVA = Language(
     library_source="Node.java",
     manifests=("pom.xml", "build.gradle", "build.gradle.kts"),
     real_clock=r"\b(currentTimeMillis|nanoTime|(Instant|\w+Time)\.now)\b|\bnew Date\(\)",
+    own_randomness=r"\bMath\.random\b|Random\b|\b(randomUUID|shuffle)\b",
 )
 LANGUAGES = {language.name: language for language in (JAVASCRIPT, GO, JAVA)}
 MANIFESTS = tuple(name for language in LANGUAGES.values() for name in language.manifests)

@@ -13,7 +13,7 @@ from coreto.exercises.catalogue import EXERCISE_NAMES, Exercise, unknown_exercis
 from coreto.exercises.judges.judge import Judge
 from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.programs.program_solution import ProgramSolution
-from coreto.exercises.programs.real_clock import clock_sentence, depends_on_real_time
+from coreto.exercises.programs.real_clock import clock_sentence, depends_on_real_time, has_own_randomness
 from coreto.exercises.programs.shared_memory import REPEATS, Life, Outcome, check_life, lives_in, sharing_error
 from coreto.exercises.search import REPEATED_SEEDS, BaseSearch, exercise_by_name, require_same_exercise
 from coreto.exercises.shrinking import FailedRun, shrink
@@ -64,6 +64,7 @@ class ProgramSearch(BaseSearch[ProgramSolution]):
         super().__init__(solution, _exercise_named(solution.exercise_name, exercise_file, source))
         self._has_confirmed_failure = False
         self._clock_sentence = clock_sentence(solution.monitor.sources, source)
+        self._is_random = has_own_randomness(solution.monitor.sources, source)
         self._depends_on_real_time: bool | None = None
 
     def test_seed(self, level: int, seed: int, is_repeated: bool = False) -> FailedRun | None:
@@ -110,7 +111,8 @@ class ProgramSearch(BaseSearch[ProgramSolution]):
 
     def _is_real_time(self, schedule: Schedule, run: Run) -> bool:
         if self._clock_sentence and self._depends_on_real_time is None:
-            self._depends_on_real_time = depends_on_real_time(self.solution, self.exercise.judge(schedule), run)
+            judge = self.exercise.judge(schedule)
+            self._depends_on_real_time = depends_on_real_time(self.solution, judge, run, is_random=self._is_random)
         return bool(self._depends_on_real_time)
 
     @contextmanager

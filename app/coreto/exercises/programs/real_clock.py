@@ -4,26 +4,40 @@ Reading that clock is no mistake: a log line may show it. So a program that ment
 pauses, long enough for its deadlines to pass, and is only told if it then acts differently.
 """
 
+import re
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
 from coreto.exercises.judges.judge import Judge
-from coreto.exercises.programs.languages import is_library_copy, is_test_program, language_of, real_clock_line
+from coreto.exercises.programs.languages import (
+    Language,
+    bare_code,
+    is_library_copy,
+    is_test_program,
+    language_of,
+    real_clock_line,
+)
 from coreto.exercises.programs.program_solution import ProgramSolution
-from coreto.exercises.programs.shared_memory import differs_when_paused, lives_in
+from coreto.exercises.programs.shared_memory import REPEATS, lives_in, replay_alone
 from coreto.exercises.source_map import SourceMap, locate
-from coreto.exercises.trace import Run, StepKind
+from coreto.exercises.trace import Run, Step, StepKind
 from coreto.texts import _
 
 PAUSE_SECONDS = 1.1
 """Longer than the timeouts of most solutions."""
 
 
+def _own_files(sources: SourceMap, main_source: str) -> Iterator[tuple[Language, Path, str]]:
+    files = [(sources.path, main_source), *((file.path, file.source) for file in sources.helpers.values())]
+    for path, source in files if language_of(sources.path) else ():
+        if (language := language_of(path)) and not is_library_copy(path, source) and not is_test_program(path, source):
+            yield language, path, source
+
+
 def clock_sentence(sources: SourceMap, main_source: str) -> str:
     """Return what to say if a replay differs, or an empty text if the solution never reads the real clock."""
-    language = language_of(sources.path)
-    files = [(sources.path, main_source), *((file.path, file.source) for file in sources.helpers.values())]
-    for path, source in files:
-        if language is None or is_library_copy(path, source) or is_test_program(path, source):
-            continue
-        if language_of(path) and (number := real_clock_line(language, source)):
+    for language, path, source in _own_files(sources, main_source):
+        if number := real_clock_line(language, source):
             location = locate(sources.line(sources.file_name(path), number), sources.path, main_source)
             return _(
                 "Your nodes act differently when a run is replayed, and {place} reads the real clock. Time is "
@@ -33,7 +47,12 @@ def clock_sentence(sources: SourceMap, main_source: str) -> str:
     return ""
 
 
-def depends_on_real_time(solution: ProgramSolution, judge: Judge, run: Run) -> bool:
+def has_own_randomness(sources: SourceMap, main_source: str) -> bool:
+    files = _own_files(sources, main_source)
+    return any(re.search(language.own_randomness, bare_code(source)) for language, _path, source in files)
+
+
+def depends_on_real_time(solution: ProgramSolution, judge: Judge, run: Run, *, is_random: bool) -> bool:
     lives = lives_in(run)
     if not lives:
         return False
@@ -42,4 +61,14 @@ def depends_on_real_time(solution: ProgramSolution, judge: Judge, run: Run) -> b
     # A deadline is usually checked when a timer fires.
     candidates = [step for step in life.steps if step.kind is StepKind.TIMER] or life.steps[1:]
     paused_steps = candidates[:1] + candidates[len(candidates) // 2 :][:1]
-    return differs_when_paused(solution, judge, life, dict.fromkeys(paused_steps, PAUSE_SECONDS))
+
+    def replay(pauses: Mapping[Step, float]) -> object:
+        """Leave out what may vary without the clock: the order of a step's actions, as in a loop over a Go map, and
+        in a random program their values."""
+        steps = replay_alone(solution, judge, life, pauses)
+        return [len(effects) if is_random else sorted(map(repr, effects)) for effects in steps]
+
+    quick = replay({})
+    if replay(dict.fromkeys(paused_steps, PAUSE_SECONDS)) == quick:
+        return False
+    return not is_random or all(replay({}) == quick for _repeat in range(REPEATS))

@@ -97,24 +97,10 @@ def check_life(solution: ProgramSolution, judge: Judge, run: Run, life: Life) ->
     raise sharing_error(_line_of_difference(in_company[step], again[step]))
 
 
-def differs_when_paused(solution: ProgramSolution, judge: Judge, life: Life, pauses: Mapping[Step, float]) -> bool:
-    """Whether a life goes differently if real time passes before some of its steps, and only then. `pauses` has their
-    seconds."""
-
-    def replay(pauses: Mapping[Step, float]) -> list[Effects]:
-        with solution.in_new_processes(isolates_nodes=True):
-            return [result.effects for result in _replay(solution, judge, [life], life.steps, pauses).values()]
-
-    quick = replay({})
-    paused = replay(pauses)
-    if paused == quick:
-        return False
-    controls = [replay({}) for _repeat in range(REPEATS)]
-    if all(control == quick for control in controls):
-        return True
-    # The language's own randomness varies the values or their order, but seldom the number of actions.
-    counts = {tuple(map(len, effects)) for effects in (quick, *controls)}
-    return len(counts) == 1 and tuple(map(len, paused)) not in counts
+def replay_alone(solution: ProgramSolution, judge: Judge, life: Life, pauses: Mapping[Step, float]) -> list[Effects]:
+    """Return what a node does in each step, in a new process. `pauses` has the real seconds to wait before a step."""
+    with solution.in_new_processes(isolates_nodes=True):
+        return [result.effects for result in _replay(solution, judge, [life], life.steps, pauses).values()]
 
 
 def sharing_error(line: int | None = None) -> FailureError:
