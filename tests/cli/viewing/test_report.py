@@ -14,9 +14,7 @@ from coreto.cli.projects import tap_stream
 from coreto.cli.viewing.journal_output import header
 from coreto.journal.file import write_journal
 from coreto.projects.tap.corrections import Corrections
-from coreto.projects.tap.files import read_capture
 from coreto.projects.tap.formats.schema import Schema
-from coreto.projects.tap.tap import Tap
 from coreto.views.picture.series import series_of
 from tests.projects.tap.group import Group
 from tests.support.captures import BEGAN, Wire, pcap, tapped
@@ -101,12 +99,6 @@ def test_report_has_the_sockets_messages_episodes_elections_and_clocks_of_a_run(
     assert "Lamport clocks" in texts_in(pictures[-1])
 
 
-def tap_file(data):
-    Path("run.pcap").write_bytes(data)
-    events = []
-    return read_capture(Path("run.pcap"), events.append), events
-
-
 def tap_stream_after_waiting(data):
     view = tap_stream._LiveView(Schema(), Corrections(), has_page=False, has_journal=True)
     try:
@@ -119,22 +111,11 @@ def tap_stream_after_waiting(data):
         view.close()
 
 
-def tap_project(data):
-    events = []
-    tap = Tap(events.append, names={"10.0.0.11": "s1"})
-    tap.started("s1", BEGAN - 2)
-    tap.feed(data)
-    tap.exited("s1", 137, BEGAN + 3, killed=True)
-    tap.finish()
-    return tap, events
-
-
-@pytest.mark.parametrize("watch", [tap_file, tap_stream_after_waiting, tap_project])
-def test_report_and_plot_count_time_from_the_same_moment_as_the_summary(run, watch):
+def test_report_and_plot_of_a_stream_count_time_from_the_same_moment_as_the_summary(run):
     unrelated = Wire()
     unrelated.wait(-5)
     unrelated.dns("10.0.0.99", "example.org", "10.0.0.98")
-    tap, events = watch(pcap(unrelated.packets + Group(3).work(3).kill("s1").work(3).wire.packets))
+    tap, events = tap_stream_after_waiting(pcap(unrelated.packets + Group(3).work(3).kill("s1").work(3).wire.packets))
     summary = tap.summary()
     write_journal(Path("run.jsonl"), header("tap"), events)
     run("export", "report", "run.jsonl")

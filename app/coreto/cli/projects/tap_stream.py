@@ -16,6 +16,8 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from coreto.cli.printing import say
 from coreto.cli.projects.tap_summary import print_summary
 from coreto.cli.statuses import DONE, USAGE, CommandError
@@ -31,7 +33,6 @@ from coreto.projects.compose.watch import CHUNK_BYTES, SLICE_SECONDS
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.final_names import with_final_names
 from coreto.projects.tap.formats.schema import Schema
-from coreto.projects.tap.journaling import opening_event
 from coreto.projects.tap.live import LiveTap
 from coreto.projects.tap.processes import Processes
 from coreto.projects.tap.wire.packets import begins_capture
@@ -112,9 +113,9 @@ def _read_piece() -> bytes:
 
 def _from_first_packet(events: Iterator[Event], began: float) -> Iterator[Event]:
     """Leave out the wait for the first packet, so that a saved run begins where its summary does."""
-    if began:
-        yield opening_event(began, "waiting")
-    yield from (event for event in events if not (isinstance(event, CaptureChanged) and event.time < began))
+    for event in events:
+        is_early = isinstance(event, CaptureChanged) and event.time < began
+        yield replace(event, time=began) if is_early else event
 
 
 class _Pipe:

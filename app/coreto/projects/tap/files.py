@@ -29,7 +29,6 @@ from coreto.projects.tap.capture_file import open_decompressed
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.formats.protobuf import Protobuf
 from coreto.projects.tap.formats.schema import Schema, SchemaError
-from coreto.projects.tap.journaling import opening_event
 from coreto.projects.tap.layout import Layout
 from coreto.projects.tap.message import WireMessage
 from coreto.projects.tap.processes import Processes
@@ -85,8 +84,6 @@ def read_capture(
 
         preview_tap = study_capture(pieces, names or {}, protos, user_corrections)
         tap = Tap(sink, on_message, protos=protos, corrections=user_corrections, after=preview_tap)
-        if sink and preview_tap.programs:
-            sink(opening_event(preview_tap.began, "reading"))
         del preview_tap
         for data, file_number in pieces(is_last=True):
             tap.feed(data, file_number)

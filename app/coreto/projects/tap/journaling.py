@@ -11,7 +11,7 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.journal.events import ConnectionsChanged, Found, HostSeen, Inferred, Logged, Received, Sent
 from coreto.journal.sink import Sink
-from coreto.journal.tapped_events import CaptureChanged, Connection
+from coreto.journal.tapped_events import Connection
 from coreto.journal.traffic_events import Reading
 from coreto.projects.tap.formats.payloads import write_payload
 from coreto.projects.tap.life import Life
@@ -205,12 +205,6 @@ class JournalWriter:
         self._last_times[lane] = time
         life = self._lives.get(lane)
         return time, f"{lane}:tap{life.restarts if life else 0}:{self._event_count}"
-
-
-def opening_event(began: float, state: str) -> CaptureChanged:
-    """Return the first event of a capture's journal. The packets at `Tap.began` may be no ZeroMQ, and so have no event
-    of their own."""
-    return CaptureChanged(role=OUTSIDE, lane=OUTSIDE, state=state, time=began)
 
 
 def _payload_text(message: WireMessage) -> str:

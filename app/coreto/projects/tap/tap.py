@@ -296,9 +296,8 @@ class Tap:
 
     @property
     def began(self) -> float:
-        """When the first container started, or else the time of the first packet; 0 before either. The summary counts
-        from here. The views count from a journal's first event, so a journal must begin here too."""
-        return self._first_start or self._network.began
+        """The time of the first packet, or else of the first container's start; 0 before either."""
+        return self._network.began or self._first_start
 
     @property
     def packet_time(self) -> float:
