@@ -8,6 +8,7 @@ import time
 
 import msgpack
 import pytest
+from msgspec.structs import replace
 
 from coreto.cli.projects.tap_conclusion import conclusion_lines
 from coreto.journal.events import Found
@@ -250,10 +251,14 @@ def test_merged_findings_keep_each_different_mistake_and_name_only_its_program()
         group.wire.connect(ADDRESSES[client], "REQ", ADDRESSES["broker"], "ROUTER")[0].send(b"", raw)
         group._workers["s1"][1].send(op.encode(), b"", raw)
         group.work(4)
+    summary = summary_of(group)
     with speaking("en"):
-        text = " ".join(conclusion_lines(summary_of(group), 80))
+        text = " ".join(conclusion_lines(summary, 80))
     assert "More of this kind: 2 (bia)." in text
     assert (text.count("“history” request"), text.count("“join” request")) == (1, 1)
+    nameless = [replace(finding, names=()) for finding in summary.findings]
+    with speaking("en"):
+        assert "More of this kind: 2." in " ".join(conclusion_lines(replace(summary, findings=nameless), 80))
 
 
 @pytest.mark.processes

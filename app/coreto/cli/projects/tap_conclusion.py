@@ -135,10 +135,12 @@ def _finding_entries(summary: Summary) -> list[_Entry]:
     entries = []
     for first, *others in findings_by_code.values():
         line = f"  {relative_time(first.time, summary)}  {f'{INFERRED} ' * first.inferred}{first.text}"
-        if others:
-            # A finding's further names may be blameless, as is the reference that gets no heartbeat.
-            names = tuple(dict.fromkeys(name for other in others for name in other.names[:1]))
+        # A finding's further names may be blameless, as is the reference that gets no heartbeat.
+        names = tuple(dict.fromkeys(name for other in others for name in other.names[:1]))
+        if names:
             line += " " + _("More of this kind: {count} ({names}).", count=len(others), names=write_names(names))
+        elif others:
+            line += " " + _("More of this kind: {count}.", count=len(others))
         details = [f"      │ {text}" for text in first.lines]
         if first.cure:
             details.append(f"{INDENT}→ {first.cure}")
