@@ -4,7 +4,7 @@ import pytest
 
 from coreto.projects.tap.files import read_capture
 from tests.projects.tap.group import ADDRESSES, Group
-from tests.projects.tap.summaries import values
+from tests.projects.tap.summaries import values, verdicts
 from tests.projects.tap.systems import HERE, moved
 from tests.support.captures import ACK, RST, SYN, pcap
 
@@ -85,3 +85,21 @@ def test_reference_is_blamed_for_dropping_a_running_server_but_not_a_dead_one(re
     summary = read(group.work(18))
     assert [(finding.code, *finding.names) for finding in summary.findings] == [("wrongly_listed", "s2")]
     assert {one.names for one in summary.episodes if one.kind == "differed"} == {("s2",)}
+
+
+@pytest.mark.parametrize("stopped", [["s3"], ["s3", "s2", "s1"]])
+def test_missing_copies_stay_reported_when_servers_are_stopped(read, stopped):
+    group = ThreadedGroup(3)
+    group.unsubscribe("s2", b"replica")
+    group.unsubscribe("s3", b"replica")
+    group.work(20)._elect = lambda: None
+    for name in stopped:
+        group.kill(name)
+    summary = read(group.work(10) if len(stopped) == 1 else group)
+    assert [finding.code for finding in summary.findings] == ["not_copied"]
+
+
+def test_row_does_not_agree_without_a_server_that_may_have_ended(read):
+    group = ThreadedGroup(3).work(6)
+    assert verdicts(read(group))["rank"] == "agree"
+    assert verdicts(read(group.kill("s3").work(20)))["rank"] == "unseen"

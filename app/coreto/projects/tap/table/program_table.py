@@ -198,11 +198,12 @@ class ProgramTable:
             if host.role in row.required_roles or (cell and host.role in row.roles):
                 cells[host.name] = cell
         present = [cells[host.name] for host in columns if host.name in cells and not self._has_left(host)]
+        is_anyone_uncompared = any(self._is_lost_from_sight(host) for host in columns if host.name in cells)
         if self._findings.lasting_keys(row.code, *row.related_codes):
             verdict = "disagree"
         elif comparison.differing:
             verdict = "differ"
-        elif comparison.is_seen and present and all(present):
+        elif comparison.is_seen and present and all(present) and not is_anyone_uncompared:
             verdict = "agree"
         else:
             verdict = "unseen"

@@ -61,8 +61,9 @@ class LacksRow(TableRow):
         self._doubtful: dict[Host, list[Post]] = defaultdict(list)
         """Those of them that are still followed. A server may yet show that it has one, by sending it to another."""
         self._waiting_since = 0.0
-        self._short_of_copies: dict[Post, None] = {}
-        """The posts with fewer copies than servers, where the sockets' owners are unknown."""
+        self._short_of_copies: dict[Post, int] = {}
+        """The posts with fewer copies than servers, where the sockets' owners are unknown. Each has the number of
+        servers that it should reach, or 0 before they are counted."""
 
     def compare(self, servers: Sequence[Host], now: float) -> Comparison:
         # Before the part with the reference, servers know nothing of each other.
@@ -90,14 +91,23 @@ class LacksRow(TableRow):
                 comparison.bounds[host] = Cell(doubtful_count, now, total=self._posts.accepted_count)
             if overdue := self._overdue(host, missing, now - settle_seconds):
                 comparison.cases.append(_case(Key(self.code, (host,)), overdue))
-        followed_posts = filter(self._posts.is_followed, self._short_of_copies)
-        self._short_of_copies = {post: None for post in followed_posts if _is_short(post, servers)}
+        self._update_short_of_copies(servers)
         if overdue := self._overdue(None, self._short_of_copies, now - settle_seconds):
             comparison.cases.append(_case(Key(self.code, (), "shared_address"), overdue))
         return comparison
 
     def start_again(self) -> None:
         self._waiting_since = 0.0
+
+    def _update_short_of_copies(self, servers: Sequence[Host]) -> None:
+        """A server that ends after a post was reported is no excuse for it, so such a post keeps its number."""
+        reported_until = self._reported_until.get(None, 0)
+        due_counts = {
+            post: due_count if due_count and post.serial <= reported_until else _count_running_since(post, servers)
+            for post, due_count in self._short_of_copies.items()
+            if self._posts.is_followed(post)
+        }
+        self._short_of_copies = {post: count for post, count in due_counts.items() if _is_short(post, count)}
 
     def _overdue(self, host: Host | None, missing: Iterable[Post], deadline: float) -> list[Post]:
         """Return the posts that have been missing since before `deadline`, or were reported already. The time to settle
@@ -140,7 +150,7 @@ class LacksRow(TableRow):
             elif _may_have_arrived_unseen(post, host):
                 self._doubtful_counts[host] += 1
                 self._doubtful[host].append(post)
-                self._short_of_copies[post] = None
+                self._short_of_copies.setdefault(post, 0)
             else:
                 missing.append(post)
         self._missing[host] = missing
@@ -165,11 +175,14 @@ def _may_have_arrived_unseen(post: Post, host: Host) -> bool:
     return post.newest_loose_socket >= (host.life.absent_since or host.life.started - STARTUP_SECONDS)
 
 
-def _is_short(post: Post, servers: Sequence[Host]) -> bool:
-    """Whether a post had too few arrivals for the servers that were running: two cannot have reached three."""
+def _count_running_since(post: Post, servers: Sequence[Host]) -> int:
     running = (host for host in servers if host.life.sure_since <= post.accepted_at and not host.life.may_have_ended)
-    names = {host.alias for host in running if host.alias}
-    return not (post.has_common_text or post.may_have_hidden_copies) and post.arrival_count < len(names)
+    return len({host.alias for host in running if host.alias})
+
+
+def _is_short(post: Post, server_count: int) -> bool:
+    """Whether a post had too few arrivals for the servers that were running: two cannot have reached three."""
+    return not (post.has_common_text or post.may_have_hidden_copies) and post.arrival_count < server_count
 
 
 def _case(key: Key, posts: list[Post]) -> Case:
