@@ -99,7 +99,10 @@ def test_missing_copies_stay_reported_when_servers_are_stopped(read, stopped):
     assert [finding.code for finding in summary.findings] == ["not_copied"]
 
 
-def test_row_does_not_agree_without_a_server_that_may_have_ended(read):
+@pytest.mark.parametrize(("is_rank_shared", "verdict"), [(False, "agree"), (True, "unseen")])
+def test_row_agrees_without_a_server_that_may_have_ended_only_if_it_agreed_before(read, is_rank_shared, verdict):
     group = ThreadedGroup(3).work(6)
-    assert verdicts(read(group))["rank"] == "agree"
-    assert verdicts(read(group.kill("s3").work(20)))["rank"] == "unseen"
+    if is_rank_shared:
+        group.ranks["s3"] = group.ranks["s2"]
+        group.ask_reference("s3", "rank")
+    assert verdicts(read(group.kill("s3").work(12)))["rank"] == verdict

@@ -72,6 +72,8 @@ class ProgramTable:
             self._refused,
         )
         self._comparisons: dict[TableRow, Comparison] = {row: Comparison(is_seen=False) for row in self._rows}
+        self._last_differing: dict[TableRow, set[Host]] = {row: set() for row in self._rows}
+        """The programs that differed when they were last compared."""
         self._compared_at = 0.0
 
     # Messages.
@@ -136,6 +138,7 @@ class ProgramTable:
         for row in self._rows:
             comparison = row.compare(servers, now)
             self._comparisons[row] = comparison
+            self._last_differing[row] = self._last_differing[row].difference(servers) | comparison.differing
             self._update_findings(row, comparison, now)
             self._update_episode(row, comparison, now)
 
@@ -198,12 +201,12 @@ class ProgramTable:
             if host.role in row.required_roles or (cell and host.role in row.roles):
                 cells[host.name] = cell
         present = [cells[host.name] for host in columns if host.name in cells and not self._has_left(host)]
-        is_anyone_uncompared = any(self._is_lost_from_sight(host) for host in columns if host.name in cells)
+        may_still_differ = any(map(self._is_lost_from_sight, self._last_differing[row]))
         if self._findings.lasting_keys(row.code, *row.related_codes):
             verdict = "disagree"
         elif comparison.differing:
             verdict = "differ"
-        elif comparison.is_seen and present and all(present) and not is_anyone_uncompared:
+        elif comparison.is_seen and present and all(present) and not may_still_differ:
             verdict = "agree"
         else:
             verdict = "unseen"
