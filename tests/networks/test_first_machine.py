@@ -143,7 +143,7 @@ def test_commands_that_a_server_suggests_replace_a_lost_first_machine(lab):
     lab.first.power_off()
     window.shows("with the saved codes.*operations`.")
     chat, take_over, _guide = advised(window.text, "If that machine is gone, the teacher should run")
-    lab.student.open(*chat, "--plain", "--user", "bia").shows(lab.acknowledged[-1])
+    lab.student.open(*chat, "--plain", "--user", "bia").logs_in(lab.acknowledged[-1])
     lab.student.open(*take_over, *codes, "--plain", "--user", "prof").shows("You are in geral")
     lab.check_history(lab.third, lab.student.address)
 

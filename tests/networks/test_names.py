@@ -72,7 +72,6 @@ def _abuse_under_an_open_name(room, projector, bia, caio):
     projector.tap("Mute the author of this message")
     expect(projector.page.locator(".chat-notice")).to_contain_text(f"Nobody at {room.third.address} can write now.")
     caio.try_name("bia2")
-    caio.page.get_by_role("button", name="Mine").click()
     expect(caio.page.get_by_role("alert")).to_contain_text("muted")
     bia.say("ainda escrevo")
     room.teacher.type("/class unmute bia", "can write again")
