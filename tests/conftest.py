@@ -16,6 +16,7 @@ import hypothesis
 import pytest
 import zmq
 
+from coreto.texts import activate
 from tests.support.browser import chromium
 from tests.support.cluster import RUNNING, Cluster
 from tests.support.costs import CostMeter, CostTable
@@ -174,6 +175,13 @@ def _signal_handlers() -> Iterator[None]:
     for number in left:
         signal.signal(number, before[number])
     assert not left, "the test has left these signal handlers behind"
+
+
+@pytest.fixture(autouse=True)
+def _english_again() -> Iterator[None]:
+    """A command that runs in this process sets its language, which the later tests would inherit."""
+    yield
+    activate("en")
 
 
 @pytest.fixture(autouse=True)

@@ -4,17 +4,11 @@ import pytest
 
 from coreto.benchmark.load import LoadGenerator, compare, publications, why_invalid
 from coreto.client.client import Client
-from coreto.texts import activate
 from tests.support.running import plan, running
 
 pytestmark = pytest.mark.processes
 
 SIZE = 20
-
-
-@pytest.fixture(autouse=True)
-def _english():
-    activate("en")
 
 
 def test_benchmark_is_valid_if_each_acknowledged_message_is_stored_once():

@@ -4,13 +4,11 @@ import pytest
 
 from coreto.benchmark.load import FanOut, publications
 from coreto.client.client import Client
-from coreto.texts import activate
 from tests.support.running import plan, running
 
 
 @pytest.fixture(scope="module")
 def cluster():
-    activate("en")
     with running(plan()) as cluster, Client(cluster.broker) as client:
         client.login("ana")
         yield cluster

@@ -11,11 +11,9 @@ from coreto.texts import activate
 
 @pytest.fixture(autouse=True)
 def plain(monkeypatch):
-    """Remove settings of the developer's environment, and restore the language."""
+    """Remove settings of the developer's environment."""
     monkeypatch.delenv("CORETO_DATA", raising=False)
     monkeypatch.delenv("CORETO_LANG", raising=False)
-    yield
-    activate("en")
 
 
 def refusal(capsys, *arguments):

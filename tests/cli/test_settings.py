@@ -10,7 +10,7 @@ from coreto.cli import main
 from coreto.cli.parser import parse
 from coreto.cli.settings import BYTES_MAX, file_language
 from coreto.net.security import make_key
-from coreto.texts import activate, choose_language
+from coreto.texts import choose_language
 
 
 @pytest.fixture(autouse=True)
@@ -19,8 +19,7 @@ def folder(monkeypatch, tmp_path):
     for name in [name for name in os.environ if name.startswith("CORETO_")]:
         monkeypatch.delenv(name)
     monkeypatch.chdir(tmp_path)
-    yield tmp_path
-    activate("en")
+    return tmp_path
 
 
 @pytest.fixture

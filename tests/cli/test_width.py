@@ -10,7 +10,7 @@ import pytest
 
 from coreto import LocalCluster
 from coreto.cli import main, parser
-from coreto.texts import LANGUAGES, activate
+from coreto.texts import LANGUAGES
 from tests.cli.fake_terminal import Terminal
 from tests.support.shell_commands import EXAMPLES
 from tests.support.variants import marked
@@ -55,7 +55,6 @@ def shown(language, monkeypatch, tmp_path):
     parser._help_formatter.cache_clear()
     yield run
     parser._help_formatter.cache_clear()
-    activate("en")
 
 
 def test_every_commands_help_fits_the_terminal_width(shown):

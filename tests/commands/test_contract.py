@@ -76,8 +76,7 @@ def inside(session, chat, tmp_path, monkeypatch):
 def language(request):
     """Each language in turn."""
     activate(request.param)
-    yield request.param
-    activate("en")
+    return request.param
 
 
 @with_plain_text

@@ -74,13 +74,6 @@ def story() -> Iterator[Story]:
         yield Story(cluster)
 
 
-@pytest.fixture(autouse=True)
-def speak_english() -> Iterator[None]:
-    """Restore the language."""
-    yield
-    activate("en")
-
-
 def place(chain, kind, **fields):
     """Return the position of the first event of a type."""
     for number, event in enumerate(chain):

@@ -10,12 +10,6 @@ from coreto import texts
 from coreto.texts import LANGUAGES, SENTENCES, Catalogue, Sentence, choose_language
 
 
-@pytest.fixture(autouse=True)
-def english_again():
-    yield
-    texts.activate("en")
-
-
 @pytest.mark.parametrize(
     ("flag", "environ", "lang"),
     [

@@ -31,8 +31,7 @@ KINDS = {type(event): event for event in EXAMPLES}
 @pytest.fixture(params=["en", "pt"], autouse=True)
 def language(request):
     activate(request.param)
-    yield request.param
-    activate("en")
+    return request.param
 
 
 def test_every_kind_of_event_has_an_example():

@@ -9,7 +9,6 @@ from coreto.cli import main
 from coreto.cli.about import selftest
 from coreto.net.zap_handler import ZapHandler
 from coreto.teaching.scenarios.evidence import RuleResult, ScenarioReport
-from coreto.texts import activate
 from tests.support.program import run
 
 pytestmark = pytest.mark.processes
@@ -47,10 +46,7 @@ def scenarios(monkeypatch):
 
 @pytest.mark.usefixtures("scenarios")
 def test_selftest_is_translated_into_portuguese(capsys):
-    try:
-        assert main(["selftest", "--lang", "pt"]) == 0
-    finally:
-        activate("en")
+    assert main(["selftest", "--lang", "pt"]) == 0
     assert capsys.readouterr().out.splitlines()[-1].endswith("funciona nesta máquina.")
 
 

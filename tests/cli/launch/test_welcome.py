@@ -21,10 +21,7 @@ COLUMNS = 79
 @pytest.mark.parametrize("lang", LANGUAGES)
 def test_welcome_text_names_the_servers_and_the_first_commands(lang, processes):
     activate(lang)
-    try:
-        lines = _welcome_lines(INFO, Namespace(processes=processes, ephemeral=False, foreign_servers=False))
-    finally:
-        activate("en")
+    lines = _welcome_lines(INFO, Namespace(processes=processes, ephemeral=False, foreign_servers=False))
     assert len(lines) == 3
     assert max(map(len, lines)) <= COLUMNS
     assert "s1, s2, s3" in lines[0]

@@ -21,7 +21,6 @@ from coreto.cli.projects import tap_stream
 from coreto.projects.tap import recent_events
 from coreto.projects.tap.corrections import Corrections
 from coreto.projects.tap.files import read_protos
-from coreto.texts import activate
 from tests.support.captures import BROKER, CLIENTS, PROTO, ROLES, SERVERS, System, Wire, pcap, pcapng
 from tests.support.program import COMMAND, environment, start
 
@@ -37,8 +36,7 @@ def ran(capsys):
         assert main([str(argument) for argument in arguments]) == status
         return capsys.readouterr()
 
-    yield run
-    activate("en")
+    return run
 
 
 def story(form="msgpack"):

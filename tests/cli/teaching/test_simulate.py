@@ -7,7 +7,6 @@ import pytest
 from coreto.cli.parser import parse
 from coreto.cli.teaching.simulate import run_simulate
 from coreto.simulator.random_runs.run import SeedReport
-from coreto.texts import activate
 from tests.cli.fake_terminal import Terminal
 from tests.support.exercises import solution_text
 from tests.support.program import run
@@ -35,7 +34,6 @@ def plain(monkeypatch, tmp_path):
     """English output, in a temporary folder."""
     monkeypatch.delenv("CORETO_LANG", raising=False)
     monkeypatch.chdir(tmp_path)
-    activate("en")
 
 
 @pytest.fixture

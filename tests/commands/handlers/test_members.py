@@ -155,10 +155,9 @@ def test_status_says_an_unreachable_majority_may_still_be_working_unless_it_was_
     assert ("the others may still be storing" in health.verdict) == may_work  # the table names them
 
 
-def test_status_uses_the_singular_for_a_single_voter(request):
+def test_status_uses_the_singular_for_a_single_voter():
     state = assess(observed(["s2"], voters=["s1"], coordinator=""))
     activate("pt")
-    request.addfinalizer(lambda: activate("en"))
     health = health_of(view_of(state))
     assert "O único votante não responde. Se a falha for só de rede, os outros servidores podem" in health.verdict
     assert "s1 pode estar" in health.problems[-1]

@@ -20,13 +20,6 @@ STEPS = {
 }  # fmt: skip
 
 
-@pytest.fixture(autouse=True)
-def speak_english():
-    """Restore the language."""
-    yield
-    activate("en")
-
-
 @pytest.mark.parametrize("name", ["kill-3.jsonl", "kill-5.jsonl"])
 @pytest.mark.parametrize("language", STEPS)
 def test_events_appear_in_order_on_their_lanes(name, language):
