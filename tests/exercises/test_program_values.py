@@ -227,6 +227,15 @@ def test_own_randomness_is_not_blamed_on_a_logged_time(capsys):
     assert (status, result["warnings"]) == (0, []), result
 
 
+def test_order_of_a_go_map_is_not_blamed_on_a_logged_time(capsys):
+    request = """log.Print(time.Now()); seen, keys := map[int]bool{}, []int{}
+        for key := 0; key < 99; key++ { seen[key] = true }
+        for key := range seen { keys = append(keys, key) }
+        e.Store(Values{"keys": keys}); e.Report(request)"""
+    status, result = simulate(capsys, *echo("go", request=request))
+    assert (status, result["warnings"]) == (0, []), result
+
+
 DEADLINES = {
     "js": {
         "request": 'this.deadline = performance.now() + 1000; this.setTimer("check", 2);',
@@ -263,7 +272,8 @@ def test_real_clock_is_named_despite_own_randomness(capsys):
 
 def test_go_solution_may_add_methods_to_the_librarys_types(capsys):
     methods = """func (n *Node) Answer(number int) { n.Report(Values{"number": number}) }
-func (v Values) Number() int { return v.Int("number") }"""
+const path = "number" // which the library must not take for an import
+func (v Values) Number() int { return v.Int(path) }"""
     status, result = simulate(capsys, *echo("go", request="e.Answer(request.Number())", more=methods))
     assert status == 0, result
 

@@ -25,6 +25,7 @@ from coreto.texts import _
 
 PAUSE_SECONDS = 1.1
 """Longer than the timeouts of most solutions."""
+_VALUE = re.compile(r"[-.\w]+")
 
 
 def _own_files(sources: SourceMap, main_source: str) -> Iterator[tuple[Language, Path, str]]:
@@ -63,10 +64,10 @@ def depends_on_real_time(solution: ProgramSolution, judge: Judge, run: Run, *, i
     paused_steps = candidates[:1] + candidates[len(candidates) // 2 :][:1]
 
     def replay(pauses: Mapping[Step, float]) -> object:
-        """Leave out what may vary without the clock: the order of a step's actions, as in a loop over a Go map, and
-        in a random program their values."""
+        """Leave out what may vary without the clock: the order of a step's actions and of the values in them, as
+        after a loop over a Go map, and in a random program the values themselves."""
         steps = replay_alone(solution, judge, life, pauses)
-        return [len(effects) if is_random else sorted(map(repr, effects)) for effects in steps]
+        return [len(effects) if is_random else sorted(_VALUE.findall(repr(effects))) for effects in steps]
 
     quick = replay({})
     if replay(dict.fromkeys(paused_steps, PAUSE_SECONDS)) == quick:

@@ -16,7 +16,7 @@ import (
 	"io"
 	"math/rand"
 	"os"
-	"path"
+	"path/filepath"
 	"reflect"
 	"runtime"
 	"runtime/debug"
@@ -506,7 +506,7 @@ func coretoStrayAction() string {
 
 var coretoEventCount int64
 var coretoLibraryFile = coretoFileOf(coretoMust)
-var coretoStandardFolder = path.Dir(path.Dir(coretoFileOf(runtime.Gosched))) + "/"
+var coretoStandardFolder = filepath.ToSlash(filepath.Dir(filepath.Dir(coretoFileOf(runtime.Gosched)))) + "/"
 
 func coretoFileOf(function any) string {
 	address := reflect.ValueOf(function).Pointer()
@@ -515,7 +515,7 @@ func coretoFileOf(function any) string {
 }
 
 func coretoIsSolution(file string) bool {
-	isLibrary := file == coretoLibraryFile || path.Base(file) == "coreto.go"
+	isLibrary := file == coretoLibraryFile || filepath.Base(file) == "coreto.go"
 	return !isLibrary && strings.HasSuffix(file, ".go") && !strings.HasPrefix(file, coretoStandardFolder)
 }
 
