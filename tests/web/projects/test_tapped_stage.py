@@ -6,10 +6,13 @@ import msgpack
 import pytest
 from playwright.sync_api import expect
 
+from coreto.journal.traffic_events import Logged
 from coreto.projects.tap.files import read_capture
 from coreto.projects.tap.tap import Tap
+from coreto.web.hosting.journal_page import serve_recording
 from tests.projects.tap.group import Group
 from tests.support.captures import BROKER, PROXY, REFERENCE, SERVERS, System, Wire, pcap, tapped
+from tests.support.own_system import journal_of
 from tests.support.tabs import exported, numbers, tab
 
 pytestmark = pytest.mark.timeout(300)
@@ -29,6 +32,17 @@ def page_of(system, folder):
     events = []
     tapped(system.wire, sink=events.append)
     return exported(events, folder)
+
+
+def test_all_tabs_of_a_project_stay_in_one_row_on_a_projector(browser, request):
+    events = journal_of(System().chat())
+    events.append(Logged(time=events[-1].time, role="alfa", name="alfa", text="ready"))
+    server, address = serve_recording(events, "127.0.0.1", 0)  # unlike a file, it has the tab Learn
+    request.addfinalizer(server.stop)
+    with tab(browser, address) as page:
+        expect(page.locator("header > nav button:visible")).to_have_count(10)
+        page.get_by_role("button", name="PT", exact=True).click()
+        expect(page.locator("header > nav [data-tab=logs]")).to_have_text("Saídas")
 
 
 def test_overview_of_25_containers_shows_findings_and_draws_no_line_through_a_container(browser, tmp_path):

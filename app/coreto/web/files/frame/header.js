@@ -9,12 +9,13 @@ import { LANGUAGES, language, setLanguage } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
 import { app, change, page, showTab, toggleUnfolded } from "./app.js";
 import { isPhone } from "./tab-size.js";
-import { Verdict } from "./verdict.js";
+import { Verdict, roomForVerdict } from "./verdict.js";
 import { currentTab, offeredTabs } from "./walk.js";
 
 // All lengths are in rem.
 const TAB_PADDING = 0.7;
-const BESIDE_TABS = { min: 32, withoutSentence: 28, withName: 45 }; // for the mark, the verdict and the choices
+const MARK_AND_CHOICES = 10.5;
+const SPARE_FOR_NAME = 45;
 
 export function toggleLarge() {
   document.documentElement.classList.toggle("large", !page.isLarge);
@@ -58,10 +59,9 @@ function Menu() {
 export function Header() {
   const { ref, width, rem } = useSize();
   const spare = offeredTabs().reduce((left, tab) => left - widthOf(tab.label(), 500) - TAB_PADDING, width / rem);
-  const needed = page.state.source.hasParts ? BESIDE_TABS.min : BESIDE_TABS.withoutSentence;
-  const isFolded = width > 0 && spare < needed && !isPhone();
+  const isFolded = width > 0 && spare < MARK_AND_CHOICES + roomForVerdict() && !isPhone();
   return html`<header class="top" ref=${ref}>
-    <span class="brand row"><${Mark} /><b class=${spare < BESIDE_TABS.withName ? "unseen" : ""}>Coreto</b></span>
+    <span class="brand row"><${Mark} /><b class=${spare < SPARE_FOR_NAME ? "unseen" : ""}>Coreto</b></span>
     <${isFolded ? Menu : Tabs} /><${Verdict} />${!isFolded && html`<${Choices} />`}
   </header>`;
 }

@@ -12,7 +12,15 @@ import { frameTexts } from "../texts/frame.js";
 import { page, toggleUnfolded } from "./app.js";
 import { summarySentence, verdictDetails } from "./status.js";
 
-const AROUND_REM = 3.9; // the sign, the arrow and the padding
+const SIGN_AND_PADDING_REM = 2.8;
+const AROUND_REM = SIGN_AND_PADDING_REM + 1.1; // with the arrow
+const WITH_SENTENCE_REM = 21.5;
+
+/** In rem. It is that of a long verdict and not of the current one, so that a fault doesn't move the tabs. */
+export function roomForVerdict() {
+  if (page.state.source.hasParts) return WITH_SENTENCE_REM;
+  return SIGN_AND_PADDING_REM + widthOf(`${conditionTexts().degraded} · ${frameTexts().of(9, 10)}`, 700);
+}
 
 /**
  * The colour, the sign, and the condition in a word, such as "Degraded · 2 of 3".
