@@ -218,12 +218,15 @@ def test_logging_the_time_in_the_background_passes_without_a_warning(language, c
     assert (status, result["warnings"]) == (0, []), result
 
 
-OWN_RANDOMNESS = "this.store({ salt: crypto.randomUUID() });"
+OWN_RANDOMNESS = {
+    "js": "this.store({ salt: crypto.randomUUID() });",
+    "java": 'store(Values.of("salt", java.util.random.RandomGenerator.of("L64X128MixRandom").nextInt()));',
+}
 
 
-def test_own_randomness_is_not_blamed_on_a_logged_time(capsys):
-    request = f"console.log(new Date()); {OWN_RANDOMNESS} this.report(request);"
-    status, result = simulate(capsys, *echo("js", request=request))
+@pytest.mark.parametrize("language", ["js", pytest.param("java", marks=FURTHER)])
+def test_own_randomness_is_not_blamed_on_a_logged_time(language, capsys):
+    status, result = simulate(capsys, *echo(language, request=OWN_RANDOMNESS[language] + LOGGING[language]))
     assert (status, result["warnings"]) == (0, []), result
 
 
@@ -266,7 +269,7 @@ def test_real_clock_is_named_if_a_wrong_value_comes_from_it(capsys):
 
 
 def test_real_clock_is_named_despite_own_randomness(capsys):
-    parts = DEADLINES["js"] | {"request": DEADLINES["js"]["request"] + OWN_RANDOMNESS}
+    parts = DEADLINES["js"] | {"request": DEADLINES["js"]["request"] + OWN_RANDOMNESS["js"]}
     assert "Echo.js:9 reads the real clock" in simulate(capsys, *echo("js", **parts))[1]["failure"]["sentence"]
 
 

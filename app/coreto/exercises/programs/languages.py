@@ -79,7 +79,7 @@ JAVA = Language(
     library_source="Node.java",
     manifests=("pom.xml", "build.gradle", "build.gradle.kts"),
     real_clock=r"\b(currentTimeMillis|nanoTime|(Instant|\w+Time)\.now)\b|\bnew Date\(\)",
-    own_randomness=r"\b(Math\.random|(Secure|ThreadLocal|Splittable)?Random|randomUUID|shuffle)\b",
+    own_randomness=r"\b(Math\.random|(Secure|ThreadLocal|Splittable)?Random|RandomGenerator|randomUUID|shuffle)\b",
 )
 LANGUAGES = {language.name: language for language in (JAVASCRIPT, GO, JAVA)}
 MANIFESTS = tuple(name for language in LANGUAGES.values() for name in language.manifests)
