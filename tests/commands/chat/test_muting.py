@@ -1,5 +1,7 @@
 """A mute silences other names only if the teacher says so, and a command that will be refused asks nothing."""
 
+import asyncio
+from contextlib import closing
 from functools import partial
 from unittest.mock import MagicMock
 
@@ -9,6 +11,8 @@ from coreto.client.errors import RefusedError
 from coreto.commands.errors import ChatError
 from coreto.commands.interpreter.execute import execute
 from coreto.commands.session import ChatSession, Mode
+from coreto.web.server.prompt_route import TabPrompts
+from coreto.web.teaching.lesson_cluster import LessonCluster
 from tests.core.chat.classes import ACCEPTED, ANAS_MACHINE, BIAS_MACHINE, ModeratedChat
 
 
@@ -47,6 +51,14 @@ def test_mute_lists_the_other_names_at_the_address_and_asks(room, answer, expect
 def test_scripts_mute_takes_only_the_name_if_the_address_is_shared(room):
     typist(room, Mode.SCRIPT)("/class mute ana")
     assert rules(room) == ["muted", ACCEPTED]
+
+
+@pytest.mark.processes
+def test_lesson_cards_mute_takes_only_the_name_if_the_address_is_shared(room):
+    chat = MagicMock(moderate=room.decide, users=lambda: ["ana", "bia"])
+    with closing(TabPrompts(lambda _machine: chat, MagicMock())) as prompts:
+        result = asyncio.run(LessonCluster(prompts, chat).run_line("/class mute ana", "prof", "en"))
+    assert (result.error, rules(room)) == ("", ["muted", ACCEPTED])
 
 
 @pytest.mark.parametrize("line", ["/class hide @ana", "/class mute ana"])

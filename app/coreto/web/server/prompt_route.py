@@ -75,12 +75,20 @@ class TabPrompts:
         self._sync_lock = threading.Lock()
 
     async def run(
-        self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str = ""
+        self,
+        tab: str,
+        access_level: AccessLevel,
+        line: str,
+        lang: str,
+        number: str,
+        machine: str = "",
+        *,
+        is_script: bool = False,
     ) -> dict[str, Any]:
         """Execute a line for a browser tab. Return the result or the error as data (`output.json_data`).
 
         `machine`: the address of the browser's computer, or an empty string for the teacher's browser. `number`: a line
-        that is sent again with the same number is executed only once.
+        that is sent again with the same number is executed only once. `is_script`: nobody can answer a question.
 
         A result also contains the `user` and the open conversation (`place`). If the command has asked for a
         confirmation, `confirm` is the line that answers yes.
@@ -89,7 +97,7 @@ class TabPrompts:
         if prompt is None:
             try:
                 with speaking(lang):
-                    prompt = await asyncio.to_thread(self._find_or_create, tab, machine)
+                    prompt = await asyncio.to_thread(self._find_or_create, tab, machine, is_script)
             except TabPromptError as error:
                 return error_data(error, REFUSED)
         prompt.last_seen_at = time.monotonic()
@@ -154,7 +162,7 @@ class TabPrompts:
         for prompt in prompts:
             prompt.close()
 
-    def _find_or_create(self, tab: str, machine: str) -> TabPrompt:
+    def _find_or_create(self, tab: str, machine: str, is_script: bool) -> TabPrompt:
         with self._lock:
             prompt = self._prompts.get(tab)
             if prompt is None:
@@ -162,7 +170,7 @@ class TabPrompts:
                     raise TabPromptError(
                         _("{limit} people are here already: wait until somebody leaves.", limit=TABS_MAX)
                     )
-                session = ChatSession(self._connect(machine), Mode.PAGE)
+                session = ChatSession(self._connect(machine), Mode.SCRIPT if is_script else Mode.PAGE)
                 session.opens_conversations = True
                 try:
                     session.attach(self._control)

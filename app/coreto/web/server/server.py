@@ -77,7 +77,15 @@ class Prompts(Protocol):
     """Executes the lines that browser tabs send to `/run` (see `prompt_route.TabPrompts`)."""
 
     async def run(
-        self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str
+        self,
+        tab: str,
+        access_level: AccessLevel,
+        line: str,
+        lang: str,
+        number: str,
+        machine: str,
+        *,
+        is_script: bool = False,
     ) -> dict[str, Any]: ...
 
     def received(self, tab: str) -> list[dict[str, Any]]: ...

@@ -72,10 +72,7 @@ class LessonCluster(ServerPart):
             return LineResult(line, error=str(error))
         if command == "show":  # it changes how each screen draws the chat
             return LineResult(line, command)
-        run = partial(self._prompts.run, PROMPT_NAME, "teach", lang=lang, machine="")
-        answer = await run(line, number=secrets.token_hex())
-        if command == "class" and "confirm" in answer:  # a card is a script, which isn't asked
-            answer = await run(answer["confirm"], number=secrets.token_hex())
+        answer = await self._prompts.run(PROMPT_NAME, "teach", line, lang, secrets.token_hex(), "", is_script=True)
         return LineResult(line, command, answer.get("error", ""))
 
     def _write(self, text: str, user: str) -> MessageOutcome:
