@@ -75,9 +75,15 @@ def ana(person):
     return here
 
 
+def wait_until_geral_is_known(typist):
+    """Until then it may be a person's name, which the history file doesn't store."""
+    wait_for(lambda: "geral" in typist.session.known_names.channels, typist.screen)
+
+
 def test_new_user_can_log_in_and_join_a_channel_and_send_a_message(person, chat, tmp_path):
     ana = person("/login ana")
     ana.sees("You are logged in as ana.")
+    wait_until_geral_is_known(ana)
     ana.types(f"/join geral{ENTER}")
     ana.sees("You are in geral")
     ana.types(f"oi{ENTER}")
@@ -341,6 +347,7 @@ def test_unsent_text_is_never_executed_as_a_command(ana, chat):
 
 def test_typed_lines_can_be_searched_in_the_next_session(person):
     first = person("/login ana")
+    wait_until_geral_is_known(first)
     first.types(f"/history geral 7{ENTER}{CTRL_D}")
     first.leaves()
     again = person("/login ana")
