@@ -77,15 +77,7 @@ class Prompts(Protocol):
     """Executes the lines that browser tabs send to `/run` (see `prompt_route.TabPrompts`)."""
 
     async def run(
-        self,
-        tab: str,
-        access_level: AccessLevel,
-        line: str,
-        lang: str,
-        number: str,
-        machine: str,
-        *,
-        is_script: bool = False,
+        self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str
     ) -> dict[str, Any]: ...
 
     def received(self, tab: str) -> list[dict[str, Any]]: ...

@@ -18,8 +18,8 @@ from coreto.commands.interpreter.parse import is_command, parse
 from coreto.texts import speaking
 from coreto.web.chat.shared_state import HOME_CHANNEL
 from coreto.web.chat.tab_connections import message_data
+from coreto.web.server.prompt_route import TabPrompts
 from coreto.web.server.routes import Answer, Route, RouteCall, ServerPart
-from coreto.web.server.server import Prompts
 from coreto.web.teaching.card_state import Index, MessageOutcome
 from coreto.web.teaching.experiment import LineResult
 from coreto.wire.publication import Publication, read_history_row
@@ -44,7 +44,7 @@ class ChatPicture(msgspec.Struct, frozen=True):
 class LessonCluster(ServerPart):
     """Acts as the teacher, whichever tab has asked."""
 
-    def __init__(self, prompts: Prompts, chat: NetworkChat) -> None:
+    def __init__(self, prompts: TabPrompts, chat: NetworkChat) -> None:
         self._prompts = prompts
         self._chat = chat
         # Two threads, because a write may wait for a majority while a screen reads.
