@@ -185,6 +185,37 @@ def test_new_data_files_are_named_but_only_a_changed_file_reopens_a_decision(tmp
     assert not [note for note in notes if "still apply" in note]
 
 
+@pytest.fixture
+def kept_decision(tmp_path):
+    """Return the command that checks a class again, into a folder that has only the teacher's decision."""
+    (folder := tmp_path / "class/g1").mkdir(parents=True)
+    (folder / "check.toml").write_text('[reference]\nrun = "./missing"\n', "utf-8")
+    (tmp_path / "out").mkdir()
+    decision = '[[decision]]\ngroup = "g1"\nrule = "R1"\nresult = "wrong"\n'
+    (tmp_path / "out/decisions.toml").write_text(f'{decision}hand_in = "{identify_hand_in(folder).digest}"\n', "utf-8")
+    return "check", "folder", tmp_path / "class", "--out", tmp_path / "out", "--json"
+
+
+@pytest.mark.parametrize("added_file", ["class/g1/server-1.log", "out/.DS_Store"])
+def test_kept_decision_applies_after_the_results_were_deleted(added_file, kept_decision, tmp_path, run_cli):
+    (tmp_path / added_file).write_text("started", "utf-8")
+    (checked,) = json.loads(run_cli(*kept_decision).stdout)["groups"]
+    assert [decision["result"] for decision in checked["decisions"]] == ["wrong"]
+
+
+def test_new_results_folder_inside_the_class_is_not_taken_for_a_group(kept_decision, tmp_path, run_cli):
+    out = (tmp_path / "out").rename(tmp_path / "class/out")
+    checked = json.loads(run_cli(*kept_decision, "--out", out).stdout)["groups"]
+    assert [len(group["decisions"]) for group in checked] == [1]
+
+
+def test_folder_with_decisions_and_the_teachers_own_page_is_refused(kept_decision, tmp_path, run_cli):
+    (tmp_path / "out/index.html").write_text("mine", "utf-8")
+    refusal = run_cli(*kept_decision)
+    assert (refusal.returncode, "has other files in it" in refusal.stdout) == (2, True)
+    assert {path.name for path in (tmp_path / "out").iterdir()} == {"decisions.toml", "index.html"}
+
+
 @pytest.mark.parametrize(("padding", "status", "parse_count"), [(0, 1, 1), (decisions.BYTES_MAX, 2, 0)])
 def test_decisions_file_is_parsed_once_and_not_at_all_if_too_large(out, padding, status, parse_count):
     (out / "decisions.toml").write_text(ENTRY + "#" * padding, "utf-8")
