@@ -209,6 +209,11 @@ def test_new_results_folder_inside_the_class_is_not_taken_for_a_group(kept_decis
     assert [len(group["decisions"]) for group in checked] == [1]
 
 
+def test_mistyped_class_leaves_the_results_folder_as_it_was(kept_decision, tmp_path, run_cli):
+    assert run_cli("check", "folder", tmp_path / "clas", "--out", tmp_path / "out").returncode == 2
+    assert [path.name for path in (tmp_path / "out").iterdir()] == ["decisions.toml"]
+
+
 def test_folder_with_decisions_and_the_teachers_own_page_is_refused(kept_decision, tmp_path, run_cli):
     (tmp_path / "out/index.html").write_text("mine", "utf-8")
     refusal = run_cli(*kept_decision)

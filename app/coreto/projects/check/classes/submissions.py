@@ -229,9 +229,10 @@ def _has_project(files: Iterable[Path]) -> bool:
     return any(file.name.lower() == FILE or compose_files([file]) for file in files)
 
 
-def find_submissions(folder: Path) -> tuple[list[Submission], list[str]]:
+def find_submissions(folder: Path, results_folder: Path | None = None) -> tuple[list[Submission], list[str]]:
     """Return the submissions in a folder, and the names of its other entries. Both lists exclude macOS and Windows
-    metadata such as `.DS_Store`. Raise `SubmissionError` if there are no submissions."""
+    metadata such as `.DS_Store`. `results_folder` is no submission, even before it has its marker. Raise
+    `SubmissionError` if there are no submissions."""
     try:
         paths = sorted(folder.iterdir(), key=lambda path: natural_sort_key(path.name))
     except OSError:
@@ -246,6 +247,8 @@ def find_submissions(folder: Path) -> tuple[list[Submission], list[str]]:
     for path in paths:
         # A folder with `RESULTS_MARKER` holds earlier results, not a group.
         is_folder = os.path.isdir(path) and not os.path.exists(path / RESULTS_MARKER)  # noqa: PTH110, PTH112 -- no errors
+        if is_folder and results_folder:
+            is_folder = path.resolve() != results_folder.resolve()
         ending = archive_ending(path) if os.path.isfile(path) else ""  # noqa: PTH113
         upload = uploads.get(path.name)
         if upload and not upload.is_replaced and (is_folder or os.path.isfile(path)):  # noqa: PTH113
