@@ -3,6 +3,7 @@
 import csv
 import json
 import os
+import shutil
 from unittest import mock
 
 import pytest
@@ -203,10 +204,12 @@ def test_kept_decision_applies_after_the_results_were_deleted(added_file, kept_d
     assert [decision["result"] for decision in checked["decisions"]] == ["wrong"]
 
 
-def test_new_results_folder_inside_the_class_is_not_taken_for_a_group(kept_decision, tmp_path, run_cli):
-    out = (tmp_path / "out").rename(tmp_path / "class/out")
-    checked = json.loads(run_cli(*kept_decision, "--out", out).stdout)["groups"]
-    assert [len(group["decisions"]) for group in checked] == [1]
+@pytest.mark.parametrize("folder", ["class", "."], ids=["beside the groups", "beside their folder"])
+def test_kept_decision_inside_the_class_is_not_taken_for_a_group(folder, kept_decision, tmp_path, run_cli):
+    shutil.copytree(tmp_path / "class/g1", tmp_path / "class/g2")
+    out = (tmp_path / "out").rename(tmp_path / folder / "results")
+    checked = json.loads(run_cli("check", "folder", tmp_path / folder, "--out", out, "--json").stdout)["groups"]
+    assert [len(group["decisions"]) for group in checked] == [1, 0]
 
 
 def test_mistyped_class_leaves_the_results_folder_as_it_was(kept_decision, tmp_path, run_cli):

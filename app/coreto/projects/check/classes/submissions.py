@@ -33,6 +33,7 @@ from coreto.exercises.submissions.folders import (
     name_list,
     natural_sort_key,
 )
+from coreto.projects.check.classes import decisions
 from coreto.projects.check.programs.check_file import FILE, SubmissionError
 from coreto.projects.compose.folders import choose, compose_files, preference
 from coreto.projects.tap.meaning.words import says
@@ -229,10 +230,18 @@ def _has_project(files: Iterable[Path]) -> bool:
     return any(file.name.lower() == FILE or compose_files([file]) for file in files)
 
 
-def find_submissions(folder: Path, results_folder: Path | None = None) -> tuple[list[Submission], list[str]]:
+def is_results_folder(folder: Path) -> bool:
+    """Whether a folder holds a check's results, or only the decisions that a teacher kept when deleting them."""
+    try:
+        names = {path.name for path in folder.iterdir() if not is_litter(path.name)}
+    except OSError:
+        return False
+    return RESULTS_MARKER in names or names == {decisions.FILE}
+
+
+def find_submissions(folder: Path) -> tuple[list[Submission], list[str]]:
     """Return the submissions in a folder, and the names of its other entries. Both lists exclude macOS and Windows
-    metadata such as `.DS_Store`. `results_folder` is no submission, even before it has its marker. Raise
-    `SubmissionError` if there are no submissions."""
+    metadata such as `.DS_Store`. Raise `SubmissionError` if there are no submissions."""
     try:
         paths = sorted(folder.iterdir(), key=lambda path: natural_sort_key(path.name))
     except OSError:
@@ -245,10 +254,7 @@ def find_submissions(folder: Path, results_folder: Path | None = None) -> tuple[
     submissions = []
     ignored_names = []
     for path in paths:
-        # A folder with `RESULTS_MARKER` holds earlier results, not a group.
-        is_folder = os.path.isdir(path) and not os.path.exists(path / RESULTS_MARKER)  # noqa: PTH110, PTH112 -- no errors
-        if is_folder and results_folder:
-            is_folder = path.resolve() != results_folder.resolve()
+        is_folder = os.path.isdir(path) and not is_results_folder(path)  # noqa: PTH112 -- no errors
         ending = archive_ending(path) if os.path.isfile(path) else ""  # noqa: PTH113
         upload = uploads.get(path.name)
         if upload and not upload.is_replaced and (is_folder or os.path.isfile(path)):  # noqa: PTH113
